@@ -3,8 +3,10 @@
 pub(crate) mod agent;
 pub(crate) mod alert;
 pub(crate) mod approvals;
+mod archive;
 pub(crate) mod audit;
 pub(crate) mod break_glass;
+mod bulk;
 pub(crate) mod cert_role;
 pub(crate) mod cluster;
 pub(crate) mod connection;
@@ -22,12 +24,14 @@ pub(crate) mod init;
 pub(crate) mod issuer;
 pub(crate) mod key;
 pub(crate) mod lease;
+mod location;
 pub(crate) mod login;
 pub(crate) mod machine;
 pub(crate) mod maintenance;
 pub(crate) mod offboard;
 pub(crate) mod operator;
 pub(crate) mod pdca;
+mod permissions;
 pub(crate) mod pipeline;
 pub(crate) mod pki;
 pub(crate) mod policy;
@@ -55,7 +59,7 @@ pub(crate) mod user;
 pub(crate) mod watch;
 pub(crate) mod wrap;
 
-use std::io::{self, BufRead, IsTerminal};
+use std::io::{self, IsTerminal};
 
 use clap::Subcommand;
 use proto_client::{Client, v1};
@@ -81,6 +85,13 @@ pub(crate) enum Command {
     /// Soft-delete secrets or a folder; `secret undelete` restores them.
     #[command(name = "rm", visible_alias = "delete")]
     Delete(secret::Delete),
+    /// Edit a secret or a folder in your editor.
+    Edit(secret::Edit),
+    /// Compare two environments, folders or secrets; values stay masked.
+    Diff(secret::Compare),
+    /// Copy a secret or a folder, also to another environment.
+    #[command(visible_alias = "cp")]
+    Copy(secret::Copy),
     /// Run a program with secrets as environment variables.
     Run(run::Run),
     /// Set the environment and the folders that a repository uses.
@@ -100,7 +111,7 @@ pub(crate) enum Command {
     Environment(environment::Command),
     /// Import secrets from a dotenv, JSON, YAML or CSV file, or from a running Vault.
     Import(import::Command),
-    /// Export secrets to a dotenv, JSON or YAML file.
+    /// Export secrets to a dotenv, JSON or YAML file, or everything with --all.
     Export(export::Export),
     /// Find leaked secrets in files, archives and Git history.
     Scan(scan::Scan),
@@ -239,6 +250,9 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Put(command) => command.run(session).await,
         Command::List(command) => command.run(session).await,
         Command::Delete(command) => command.run(session).await,
+        Command::Edit(command) => command.run(session).await,
+        Command::Diff(command) => command.run(session).await,
+        Command::Copy(command) => command.run(session).await,
         Command::Run(command) => command.run(session).await,
         Command::Init(command) => command.run(session),
         Command::Template(command) => command.run(session).await,
@@ -308,8 +322,7 @@ fn confirm(session: &Session, question: &str) -> Result<(), Failure> {
         return Err(refused("confirmation is needed, but there is no terminal"));
     }
     output::to_stderr(&format!("{question} Type yes to continue:"));
-    let mut answer = String::new();
-    io::stdin().lock().read_line(&mut answer)?;
+    let answer = crate::input::terminal::read_visible()?.unwrap_or_default();
     if answer.trim() == "yes" { Ok(()) } else { Err(refused("the answer was not yes")) }
 }
 

@@ -10,6 +10,7 @@ mod values;
 
 use std::path::Path;
 
+use clap::ValueEnum;
 use zeroize::Zeroizing;
 
 use crate::{
@@ -23,13 +24,15 @@ use crate::{
 };
 
 /// The kinds of documents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Form {
     /// NAME=value lines for shells (`. FILE`) and dotenv libraries.
     #[value(alias = "env")]
     Dotenv,
     /// NAME=value lines without quotes, for `docker run --env-file`.
     Docker,
+    /// NAME="value" lines for `env_file` in Docker Compose.
+    Compose,
     /// One object, for every program that reads JSON.
     Json,
     /// One mapping, for libraries of YAML 1.1 and 1.2.
@@ -70,7 +73,7 @@ impl Form {
     /// Reads a document.
     pub(crate) fn parse(self, text: &str) -> Result<Contents, Failure> {
         let read = values::check_document(text).and_then(|()| match self {
-            Form::Dotenv => dotenv::parse(text).and_then(|(entries, remarks)| of_lines(entries, remarks)),
+            Form::Dotenv | Form::Compose => dotenv::parse(text).and_then(|(entries, remarks)| of_lines(entries, remarks)),
             Form::Docker => lines::of_docker(text).and_then(|entries| {
                 let remarks = references(&entries);
                 of_lines(entries, remarks)
@@ -92,7 +95,7 @@ impl Form {
     /// Writes a document.
     pub(crate) fn format(self, entries: &[(String, Plain)]) -> Result<Written, Failure> {
         match self {
-            Form::Dotenv | Form::Docker => return self.lines(entries),
+            Form::Dotenv | Form::Docker | Form::Compose => return self.lines(entries),
             Form::Csv => {
                 return Err(Failure::usage("cannot write a table", table::NOT_WRITTEN, "use --format json, yaml or dotenv"));
             }
@@ -118,11 +121,13 @@ impl Form {
 
     fn lines(self, entries: &[(String, Plain)]) -> Result<Written, Failure> {
         let refuse = |name: &str, why: &str| {
-            let what = format!("cannot write {name} as {}", if self == Form::Docker { "docker" } else { "dotenv" });
+            let form = self.to_possible_value().expect("no format is skipped");
+            let what = format!("cannot write {name} as {}", form.get_name());
             Failure::usage(what, why, "use --format json or yaml, which can represent every name and value")
         };
         let mut text = Zeroizing::new(String::new());
         let (mut misread, mut no_variables, mut unquoted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut expanded = Vec::new();
         for (name, plain) in entries {
             if !dotenv::is_name(name) {
                 return Err(refuse(name, "this name is not valid before `=`"));
@@ -131,12 +136,14 @@ impl Form {
             let value = std::str::from_utf8(&raw).map_err(|_| refuse(name, "the value is not text"))?;
             let line = match (self, plain) {
                 (Form::Docker, _) => lines::for_docker(name, value).map(|text| lines::Line { text, is_common: true }),
+                (Form::Compose, _) => lines::for_compose(name, value, matches!(plain, Plain::Fields(_))),
                 (_, Plain::Fields(_)) => Ok(lines::for_shells_with_fields(name, value)),
                 (_, Plain::Bytes(_)) => lines::for_shells(name, value),
             };
             let line = line.map_err(|why| refuse(name, why))?;
             let is_other = || !dotenv::parse(&line.text).is_ok_and(|(read, _)| matches!(&*read, [entry] if entry.value == value));
             unquoted.extend((self == Form::Docker && is_other()).then_some(name.as_str()));
+            expanded.extend((self == Form::Docker && (value.contains('$') || is_other())).then_some(name.as_str()));
             text.push_str(&line.text);
             misread.extend((!line.is_common).then_some(name.as_str()));
             no_variables.extend((!lines::is_variable(name)).then_some(name.as_str()));
@@ -150,6 +157,9 @@ impl Form {
         }
         if !unquoted.is_empty() {
             remarks.push(format!("only docker reads {} correctly: import this file with --format docker", several(&unquoted)));
+        }
+        if !expanded.is_empty() {
+            remarks.push(format!("Compose would change {}: for its env_file, use --format compose", several(&expanded)));
         }
         if !misread.is_empty() {
             let names = several(&misread);
@@ -237,7 +247,7 @@ fn of_tree(node: Node, mut remarks: Remarks) -> Result<(Entries, Remarks), Flaw>
 }
 
 /// `PASSWORD: [abc]` and `PASSWORD: {abc}` are a list and a mapping to YAML; whoever wrote them meant a text, more likely.
-fn check_brackets(Member { name, line, value, .. }: &Member) -> Result<(), Flaw> {
+pub(crate) fn check_brackets(Member { name, line, value, .. }: &Member) -> Result<(), Flaw> {
     let looks_like_text = match &value.kind {
         Kind::List(items) => matches!(items.as_slice(), [Node { kind: Kind::Plain(word), .. }] if word.parse::<f64>().is_err()),
         Kind::Members(members) => members.iter().any(|member| member.value.kind == Kind::Nothing),

@@ -84,6 +84,11 @@ impl Plain {
         }
     }
 
+    /// Whether both are the same value. Clients write the JSON of a field with different spacing, escapes and order.
+    pub(crate) fn is_equivalent(&self, other: &Plain) -> bool {
+        self == other || (matches!((self, other), (Plain::Fields(_), Plain::Fields(_))) && self.raw() == other.raw())
+    }
+
     /// One field: the text of a JSON string, the JSON of all else.
     pub(crate) fn field(&self, name: &str) -> Option<Zeroizing<Vec<u8>>> {
         match self {

@@ -1,35 +1,35 @@
 //! `holdfast export`.
 
+mod all;
+
 use std::{
     io::{self, Write},
     path::{Path, PathBuf},
 };
 
-use clap::Args;
-use futures::{StreamExt, stream};
-use proto_client::{
-    Client,
-    v1::{self, get_many_result},
+use clap::{
+    Args, ValueEnum,
+    builder::{PossibleValuesParser, TypedValueParser},
 };
-use tonic::Code;
+use proto_client::{Client, v1};
 
+use self::all::Collection;
 use crate::{
     commands::{
-        folder_of,
+        bulk, folder_of,
+        location::Location,
         secret::{partial, variable},
         secrets, secrets_below,
     },
-    exit::{self, Doing, Exit, Failure},
+    exit::{Exit, Failure},
+    input::DOCUMENT_BYTES_MAX,
     output::Format,
+    process::Signals,
     settings::Session,
     transfer::{Form, several},
     value::Plain,
     variables::is_of_the_machine,
 };
-
-/// Secrets read by one call, where their values are not too large for one answer.
-const READ_TOGETHER: usize = 50;
-const IN_FLIGHT: usize = 4;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -37,10 +37,12 @@ Examples:
   holdfast export -e staging --format yaml > staging.yaml
   holdfast export -e staging --prefix app --format docker --variables --out app.env
   holdfast export -e staging --prefix app --format dotenv --variables --reveal
+  holdfast export --all --out holdfast.json
 
 Formats and what reads them:
   dotenv   shells (set -a; . ./.env), the dotenv libraries of Node and Python, holdfast import
   docker   docker run --env-file and kubectl create secret --from-env-file, which treat quotes as part of the value
+  compose  env_file in Docker Compose
   json     every program that reads JSON; the only format besides yaml for values that are not text
   yaml     libraries of YAML 1.1 (PyYAML) and 1.2
 If a format cannot represent a value, the error names one that can. Importing what was exported as dotenv, json or yaml gives the
@@ -50,11 +52,15 @@ same secrets, those with fields too.";
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Export {
+    /// Export every environment with versions and metadata, and policies and roles, as JSON for `import --all`. With --prefix,
+    /// only that folder or environment.
+    #[arg(long, conflicts_with_all = ["format", "variables"])]
+    all: bool,
     /// Folder to export; the names in the output are the paths below it.
     #[arg(long, value_name = "FOLDER")]
     prefix: Option<String>,
     /// Output format (default: from the extension of --out, or dotenv).
-    #[arg(long, value_enum)]
+    #[arg(long, value_parser = writable_formats())]
     format: Option<Form>,
     /// Write to a new private file instead of standard output.
     #[arg(long, value_name = "FILE")]
@@ -77,6 +83,9 @@ impl Export {
             return Err(Failure::usage("values are not shown on a terminal without --reveal", "the output is a terminal", next));
         }
         let client = session.client().await?;
+        if self.all {
+            return self.everything(session, &client).await;
+        }
         let (environment, prefix) = folder_of(session, &client, self.prefix.as_deref()).await?;
         let listed = secrets_below(&client, &environment, &prefix).await?;
         let paths: Vec<_> = listed.into_iter().filter(|secret| !secret.deleted).map(|secret| secret.path).collect();
@@ -108,6 +117,28 @@ impl Export {
         }
         session.out.note(&format!("exported {} of {environment}", secrets(named.len())));
         partial("exported", done, paths.len(), failed)
+    }
+
+    async fn everything(&self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let of_file = self.out.as_ref().and_then(|path| Form::of_file(&path.to_string_lossy()));
+        if of_file.is_some_and(|form| form != Form::Json) || !matches!(session.out.format(), Format::Table | Format::Json) {
+            return Err(Failure::usage(
+                "cannot export in that format",
+                "--all writes only JSON",
+                "use --out FILE.json, without -o",
+            ));
+        }
+        let only = match &self.prefix {
+            Some(prefix) => Some(Location::parse(session, client, prefix).await?.to_folder()),
+            None => None,
+        };
+        let collection = Collection::read(session, client, only).await?;
+        let text = collection.archive.text();
+        self.write(session, &text)?;
+        if text.len() as u64 > DOCUMENT_BYTES_MAX {
+            session.out.warn(&format!("import reads at most {} MiB: export in parts with --prefix", DOCUMENT_BYTES_MAX >> 20));
+        }
+        collection.report(session)
     }
 
     fn form(&self, session: &Session) -> Result<Form, Failure> {
@@ -149,6 +180,8 @@ impl Export {
     fn write(&self, session: &Session, text: &str) -> Result<(), Failure> {
         let Some(path) = &self.out else { return session.out.text(text) };
         let path = proto_text::at_home(path);
+        // A signal now would leave the temporary file behind, and the command is about to end anyway.
+        let _ignored = Signals::listen_for_control()?;
         write_private(&path, text, self.overwrite).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
                 let next = "give --overwrite to replace it, or choose another name";
@@ -171,45 +204,23 @@ fn write_private(path: &Path, text: &str, overwrite: bool) -> io::Result<()> {
 
 type Read = (Vec<(String, Plain)>, Vec<Failure>);
 
-/// Reads all paths, some together and some batches at once; what is refused is told apart.
-pub(super) async fn read(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<Read, Failure> {
-    let bar = session.out.progress(paths.len() as u64, "reading");
-    let batches: Vec<_> = paths.chunks(READ_TOGETHER).map(|paths| read_batch(client, environment, paths)).collect();
-    let mut answers = stream::iter(batches).buffered(IN_FLIGHT);
-    let mut remaining = paths.iter();
+/// The newest values by path, and the refusals.
+async fn read(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<Read, Failure> {
+    let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version: 0 }).collect();
     let (mut found, mut failed) = (Vec::new(), Vec::new());
-    while let Some(results) = answers.next().await {
-        for (result, path) in results?.into_iter().zip(remaining.by_ref()) {
-            bar.inc(1);
-            match result.result {
-                Some(get_many_result::Result::Found(answer)) => found.push((path.clone(), Plain::from(answer.value))),
-                Some(get_many_result::Result::Refused(refusal)) => {
-                    failed.push(exit::refused(&format!("read {path}"), refusal.code, &refusal.message));
-                }
-                None => failed.push(exit::refused(&format!("read {path}"), 2, "the node returned an empty response")),
-            }
+    for (path, value) in paths.iter().zip(bulk::read(session, client, environment, &items).await?) {
+        match value {
+            Ok(value) => found.push((path.clone(), value)),
+            Err(failure) => failed.push(failure),
         }
     }
-    bar.finish_and_clear();
     Ok((found, failed))
 }
 
-/// Reads some paths in one call, or in several where their values are too large for one answer.
-async fn read_batch(client: &Client, environment: &str, paths: &[String]) -> Result<Vec<v1::GetManyResult>, Failure> {
-    let mut waiting = vec![paths];
-    let mut results = Vec::with_capacity(paths.len());
-    while let Some(paths) = waiting.pop() {
-        let items = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version: 0 }).collect();
-        let request = v1::GetManyRequest { environment: environment.to_owned(), items };
-        match client.secrets().get_many(request).await {
-            Err(error) if error.code == Code::ResourceExhausted && paths.len() > 1 => {
-                let (first, rest) = paths.split_at(paths.len() / 2);
-                waiting.extend([rest, first]);
-            }
-            answer => results.extend(answer.doing(|| "read the secrets".to_owned())?.results),
-        }
-    }
-    Ok(results)
+/// CSV is hidden instead of unknown, so that its refusal gives the reason.
+fn writable_formats() -> impl TypedValueParser<Value = Form> {
+    let forms = Form::value_variants().iter().filter_map(|form| Some(form.to_possible_value()?.hide(*form == Form::Csv)));
+    PossibleValuesParser::new(forms).try_map(|name| Form::from_str(&name, true))
 }
 
 #[cfg(test)]
@@ -217,7 +228,7 @@ mod tests {
     use super::*;
 
     fn export(variables: bool) -> Export {
-        Export { prefix: None, format: None, out: None, overwrite: false, variables, reveal: false }
+        Export { all: false, prefix: None, format: None, out: None, overwrite: false, variables, reveal: false }
     }
 
     #[test]

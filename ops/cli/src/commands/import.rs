@@ -1,5 +1,7 @@
 //! `holdfast import`.
 
+mod all;
+mod names;
 mod survey;
 mod vault;
 
@@ -12,7 +14,7 @@ use serde_json::{Value, json};
 
 use self::survey::{Outlook, There};
 use crate::{
-    commands::{folder_of, secret::partial},
+    commands::{archive::Archive, folder_of, location::Location, secret::partial},
     exit::{Doing, Exit, Failure},
     input,
     secret_path::relative,
@@ -33,9 +35,11 @@ Examples:
   holdfast import passwords.csv -e staging --prefix team/
   holdfast import - --format json -e staging --atomic
   kubectl get secret orders -o yaml | holdfast import - --format yaml -e staging
+  holdfast import --all holdfast.json
   holdfast import vault --dry-run                         all that a running Vault or OpenBao has
 
-NAME becomes the path PREFIX + NAME. In JSON and YAML a nested object becomes one structured secret, and of a Kubernetes
+NAME becomes the path PREFIX + NAME, unless it is the variable of a secret there, as API_KEY is of api-key.
+In JSON and YAML a nested object becomes one structured secret, and of a Kubernetes
 Secret the data entries are imported. A CSV table has the columns `name` and `value`, or one column for each field. Values are kept
 as typed: 1.10, 0x1F, no and ${HOME} stay strings. Anything that cannot be kept exactly is refused, with its line number.";
 
@@ -87,6 +91,10 @@ pub(crate) fn name_a_file(mut arguments: Vec<OsString>) -> Vec<OsString> {
 struct Import {
     /// The file to import, or - for standard input.
     file: String,
+    /// Import a file of `export --all` into the environments that it names, with its policies and roles. If it is interrupted,
+    /// run it again. --dry-run then does not check write permissions.
+    #[arg(long, conflicts_with_all = ["format", "prefix", "atomic"])]
+    all: bool,
     /// Format of the file (default: from its extension).
     #[arg(long, value_enum)]
     format: Option<Form>,
@@ -120,9 +128,14 @@ enum Fate {
 
 impl Import {
     async fn run(self, session: &Session) -> Result<(), Failure> {
-        let entries = self.entries(session)?;
+        if self.all {
+            return all::run(session, &self).await;
+        }
+        let mut entries = self.entries(session)?;
         let client = session.client().await?;
         let (environment, prefix) = folder_of(session, &client, self.prefix.as_deref()).await?;
+        let folder = Location { environment: environment.clone(), path: prefix.clone() };
+        names::match_existing(session, &client, &folder, &mut entries).await?;
         let entries: Vec<Entry> = entries.into_iter().map(|(name, plain)| (format!("{prefix}{name}"), plain)).collect();
         if self.dry_run {
             let outlook = Outlook::of(&self, session, &client, (&environment, &prefix), entries).await?;
@@ -160,7 +173,16 @@ impl Import {
             Failure::usage(format!("cannot detect the format of {}", self.file), "its file name has no known extension", next)
         };
         let form = self.format.or_else(|| Form::of_file(&self.file)).ok_or_else(unknown)?;
-        let contents = form.parse(&input::text(&self.file)?)?;
+        let text = input::text(&self.file)?;
+        if Archive::is_one(&text) {
+            let why = "it is a full export, which can write to several environments and create policies";
+            return Err(Failure::usage(
+                format!("cannot import {}", self.file),
+                why,
+                "add --all; --dry-run shows what it would write",
+            ));
+        }
+        let contents = form.parse(&text)?;
         contents.remarks.iter().for_each(|remark| session.out.note(remark));
         if contents.entries.is_empty() {
             session.out.warn(&format!("there are no names with values in {}", self.file));

@@ -1,7 +1,7 @@
 //! `holdfast policy`.
 
 mod review;
-mod rule;
+pub(super) mod rule;
 mod simulate;
 mod test;
 mod upgrade;

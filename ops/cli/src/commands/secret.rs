@@ -2,15 +2,22 @@
 
 mod browse;
 mod change;
+mod compare;
+mod copy;
 mod difference;
+mod edit;
 mod metadata;
 mod named;
 mod put;
 mod read;
+mod search;
 mod several;
 mod versions;
 
 pub(crate) use browse::List;
+pub(crate) use compare::Compare;
+pub(crate) use copy::Copy;
+pub(crate) use edit::Edit;
 pub(crate) use put::Put;
 pub(crate) use read::{Get, partial};
 pub(crate) use versions::Delete;
@@ -32,10 +39,12 @@ pub(crate) enum Command {
     /// Read one secret, or several.
     #[command(visible_alias = "read")]
     Get(read::Get),
+    /// Edit a secret or a folder in your editor.
+    Edit(edit::Edit),
     /// List secrets below a folder.
     List(browse::List),
-    /// Find secrets by tag, owner, type and custom metadata.
-    Search(browse::Search),
+    /// Find secrets by path, tag, owner, type and custom metadata.
+    Search(search::Search),
     /// Show all versions of a secret, without values.
     History(browse::History),
     /// Show who has read a secret, and who was refused.
@@ -52,12 +61,12 @@ pub(crate) enum Command {
     Undelete(versions::Undelete),
     /// Permanently delete values and their keys; the record that they existed remains.
     Destroy(versions::Destroy),
-    /// Copy the newest version to another path of the environment.
+    /// Copy a secret or a folder, also to another environment.
     #[command(visible_alias = "cp")]
-    Copy(change::Copy),
-    /// Move a secret with all its versions to another path of the environment.
+    Copy(copy::Copy),
+    /// Move a secret or a folder within its environment, with all versions.
     #[command(visible_alias = "mv")]
-    Move(change::Move),
+    Move(copy::Move),
     /// Create a secret that does not exist yet.
     Create(named::Create),
     /// Rotate one secret now.
@@ -71,6 +80,7 @@ impl Command {
         match self {
             Command::Put(command) => command.run(session).await,
             Command::Get(command) => command.run(session).await,
+            Command::Edit(command) => command.run(session).await,
             Command::List(command) => command.run(session).await,
             Command::Search(command) => command.run(session).await,
             Command::History(command) => command.run(session).await,
@@ -137,7 +147,7 @@ fn wrote(session: &Session, path: &str, environment: &str, answer: &v1::PutRespo
     session.out.done(&document, &sentence)
 }
 
-fn state(version: &v1::Version) -> &'static str {
+pub(super) fn state(version: &v1::Version) -> &'static str {
     match version.state() {
         v1::VersionState::Live => "live",
         v1::VersionState::Deleted => "deleted",

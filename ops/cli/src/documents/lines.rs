@@ -18,6 +18,8 @@ pub(crate) fn is_variable(name: &str) -> bool {
         && name.bytes().all(|sign| sign.is_ascii_alphanumeric() || sign == b'_')
 }
 
+const ZERO_BYTE: &str = "it contains a zero byte, which a variable cannot hold";
+
 /// Longest line that Docker reads, in bytes.
 const DOCKER_LINE_BYTES_MAX: usize = (64 << 10) - 1;
 
@@ -27,7 +29,7 @@ const DOCKER_LINE_BYTES_MAX: usize = (64 << 10) - 1;
 /// When no variable can hold the value.
 pub(crate) fn for_shells(name: &str, value: &str) -> Result<Line, &'static str> {
     if value.contains('\0') {
-        return Err("it contains a zero byte, which a variable cannot hold");
+        return Err(ZERO_BYTE);
     }
     let (written, is_common) = quoted(value);
     Ok(Line { text: format!("{name}={written}\n"), is_common })
@@ -46,6 +48,20 @@ pub(crate) fn all_for_shells<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a s
 pub(crate) fn for_shells_with_fields(name: &str, json: &str) -> Line {
     let (written, is_common) = quoted(json);
     Line { text: format!("{name}={written} # {}\n", dotenv::FIELDS), is_common }
+}
+
+/// A line for Compose's `env_file`, which expands `$NAME` unless it is escaped. `holdfast import` reads it as dotenv.
+///
+/// # Errors
+/// When no variable can hold the value.
+pub(crate) fn for_compose(name: &str, value: &str, has_fields: bool) -> Result<Line, &'static str> {
+    if value.contains('\0') {
+        return Err(ZERO_BYTE);
+    }
+    let escapes = [('\\', r"\\"), ('"', r#"\""#), ('$', r"\$"), ('\n', r"\n"), ('\r', r"\r")];
+    let escaped = escapes.into_iter().fold(value.to_owned(), |text, (sign, escape)| text.replace(sign, escape));
+    let mark = if has_fields { format!(" # {}", dotenv::FIELDS) } else { String::new() };
+    Ok(Line { text: format!("{name}=\"{escaped}\"{mark}\n"), is_common: true })
 }
 
 /// A line for `docker run --env-file`, which takes all behind `=` as it is, quotes too.

@@ -2,13 +2,12 @@
 
 use std::{collections::HashMap, io::Write};
 
-use futures::{StreamExt, stream};
 use proto_client::{Client, v1};
 use serde_json::json;
 
-use super::{Entry, IN_FLIGHT, Import, ended, warn_of_empty};
+use super::{Entry, Import, ended, warn_of_empty};
 use crate::{
-    commands::{export, secrets_below},
+    commands::{bulk, permissions::may_each, secrets_below},
     exit::{Exit, Failure},
     output::table,
     settings::Session,
@@ -50,37 +49,17 @@ pub(super) async fn there(
     let mut stored = HashMap::new();
     if compare {
         let paths = entries.iter().map(|(path, _)| path.as_str()).filter(|path| versions.contains_key(*path));
-        // Who may not read is not to be refused for each secret: refusals in a burst raise an alert.
-        let readable = allowed(client, environment, paths.map(|path| (path, "read")).collect()).await;
-        let readable: Vec<_> = readable.into_iter().filter(|(_, is_allowed)| *is_allowed).map(|(path, _)| path).collect();
-        stored.extend(export::read(session, client, environment, &readable).await?.0);
+        let items = paths.clone().map(|path| v1::GetManyItem { path: path.to_owned(), version: 0 }).collect();
+        let values = bulk::read_permitted(session, client, environment, items).await?;
+        stored.extend(paths.zip(values).filter_map(|(path, value)| Some((path.to_owned(), value.ok()?))));
     }
     let one = |(path, plain): &Entry| match (versions.get(path), stored.get(path)) {
         (None, _) => There::Nothing,
-        (Some(version), Some(stored)) if stored == plain => There::Same(*version),
+        (Some(version), Some(stored)) if stored.is_equivalent(plain) => There::Same(*version),
         (Some(version), Some(stored)) if !stored.is_empty() => There::Other(*version),
         (Some(version), _) => There::Something(*version),
     };
     Ok(entries.iter().map(one).collect())
-}
-
-/// Whether the token in use may do something at each path. To ask about oneself needs no right.
-async fn allowed(client: &Client, environment: &str, questions: Vec<(&str, &str)>) -> Vec<(String, bool)> {
-    let ask = |(path, capability): (&str, &str)| {
-        let path = path.to_owned();
-        let request = v1::TestPolicyRequest {
-            capability: capability.to_owned(),
-            environment: environment.to_owned(),
-            path: path.clone(),
-            ..Default::default()
-        };
-        async move {
-            let answer = client.policies().test(request).await;
-            (path, answer.is_ok_and(|answer| answer.judgements.iter().any(|judgement| judgement.allowed)))
-        }
-    };
-    let questions: Vec<_> = questions.into_iter().map(ask).collect();
-    stream::iter(questions).buffered(IN_FLIGHT).collect().await
 }
 
 /// What an import would do with each entry.
@@ -106,8 +85,8 @@ impl Outlook {
         let there = there(session, client, environment, folder, &entries, import.overwrite).await?;
         let needed = |there: &There| if *there == There::Nothing { "create" } else { "update" };
         let questions = entries.iter().zip(&there).map(|((path, _), there)| (path.as_str(), needed(there))).collect();
-        let allowed = allowed(client, environment, questions).await;
-        let prospect = |(((path, plain), there), (_, may_write)): ((Entry, There), (String, bool))| {
+        let allowed = may_each(client, environment, questions).await?;
+        let prospect = |(((path, plain), there), may_write): ((Entry, There), bool)| {
             let (action, failure) = match check_size(&path, &plain) {
                 Ok(()) => import.prospect(&path, there, may_write),
                 Err(failure) => ("refuse", Some(failure)),
@@ -195,7 +174,7 @@ mod tests {
 
     fn import(overwrite: bool, skip_existing: bool) -> Import {
         let (file, prefix) = (String::new(), None);
-        Import { file, format: None, prefix, dry_run: true, overwrite, skip_existing, atomic: false }
+        Import { file, all: false, format: None, prefix, dry_run: true, overwrite, skip_existing, atomic: false }
     }
 
     #[test]

@@ -262,6 +262,19 @@ fn settled<T>(answer: Result<T, Trouble>, refused: impl FnOnce(String) -> T) -> 
     }
 }
 
+/// Writes a policy in Vault's language, which only the Vault API accepts.
+pub(super) async fn write_policy(session: &Session, name: &str, text: &str) -> Result<(), Failure> {
+    let refused = |why: String| Err(Failure::new(Exit::Usage, format!("cannot write the policy {name}"), why));
+    // Outside its namespace, its paths would mean other secrets.
+    if name.contains('/') {
+        return refused("it may belong to a Vault namespace: write its vault_text there with `bao policy write`".to_owned());
+    }
+    let target = Target::of(session).await?;
+    let written = target.write(&format!("sys/policies/acl/{name}"), &serde_json::json!({ "policy": text })).await;
+    target.take_warnings().iter().for_each(|(_, warning)| session.out.warn(&format!("policy {name}: {warning}")));
+    settled(written.map(Ok), refused)?
+}
+
 /// Says who needs something before he can log in.
 fn tell_newcomers(session: &Session, newcomers: &[(Kind, String)]) {
     for (kind, next) in [

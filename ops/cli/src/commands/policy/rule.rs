@@ -91,7 +91,7 @@ impl Rule {
     }
 
     /// The rule in the words of the contract.
-    pub(super) fn message(self) -> Result<v1::Rule, Failure> {
+    pub(crate) fn message(self) -> Result<v1::Rule, Failure> {
         let Rule { environment, path, capabilities, deny, when } = self;
         let conditions = (when != When::default()).then(|| when.message()).transpose()?;
         Ok(v1::Rule { environment, path, capabilities, deny, conditions })
@@ -162,7 +162,7 @@ pub(super) fn cells(rule: &v1::Rule) -> [String; 5] {
     [effect.to_owned(), rule.environment.clone(), rule.path.clone(), rule.capabilities.join(","), conditions]
 }
 
-pub(super) fn document(rule: &v1::Rule) -> Value {
+pub(crate) fn document(rule: &v1::Rule) -> Value {
     let mut document = json!({
         "environment": rule.environment,
         "path": rule.path,

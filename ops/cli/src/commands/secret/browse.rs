@@ -1,11 +1,13 @@
-//! `holdfast secret list`, `search` and `history`: what is there, without values.
+//! `holdfast secret list` and `history`: what is there, without values.
+
+use std::io::{self, Write};
 
 use clap::Args;
 use proto_client::{Client, v1};
 use serde_json::json;
 use tonic::Code;
 
-use super::{metadata, state, summary_document, version_document};
+use super::{state, summary_document, version_document};
 use crate::{
     commands::{PAGE_ENTRIES_MAX, folder, located},
     exit::{Doing, Failure},
@@ -77,76 +79,7 @@ async fn itself(client: &Client, environment: &str, path: &str) -> Option<v1::Li
     Some(v1::ListEntry { path: secret.path.clone(), secret: Some(secret) })
 }
 
-/// Finds secrets; all that is given must fit.
-#[derive(Args)]
-#[command(after_help = "Examples:
-  holdfast secret search stripe                     matches anywhere in the path
-  holdfast secret search --tag billing --owner team-a
-  holdfast secret search db/ --type password --custom ticket=OPS-7")]
-pub(crate) struct Search {
-    /// Folder to search. If nothing is below it, and no option narrows the search: a text that paths contain.
-    #[arg(default_value = "", hide_default_value = true)]
-    prefix: String,
-    /// Only secrets with all of these tags.
-    #[arg(long = "tag", value_name = "TAG", value_delimiter = ',')]
-    tags: Vec<String>,
-    /// Only secrets with all of these custom entries.
-    #[arg(long = "custom", value_name = "NAME=TEXT", value_parser = metadata::pair)]
-    custom: Vec<(String, String)>,
-    /// Only secrets with this owner.
-    #[arg(long, default_value = "", hide_default_value = true)]
-    owner: String,
-    /// Only secrets of this type.
-    #[arg(long = "type", value_name = "TYPE", default_value = "", hide_default_value = true)]
-    kind: String,
-    /// Maximum number of records to show.
-    #[arg(long, value_name = "COUNT")]
-    limit: Option<usize>,
-}
-
-impl Search {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let client = session.client().await?;
-        let (environment, named) = located(session, &client, &self.prefix).await?;
-        let request = v1::SearchRequest {
-            environment,
-            prefix: folder(&named),
-            tags: self.tags,
-            custom: self.custom.into_iter().collect(),
-            owner: self.owner,
-            r#type: self.kind,
-            limit: page(self.limit),
-            cursor: String::new(),
-        };
-        let mut found = search(&client, request.clone(), self.limit).await?;
-        let whole = v1::SearchRequest { environment: request.environment.clone(), limit: PAGE_ENTRIES_MAX, ..Default::default() };
-        let is_text = request == v1::SearchRequest { prefix: folder(&named), limit: request.limit, ..whole.clone() };
-        if found.entries.is_empty() && is_text && !named.is_empty() {
-            found = search(&client, whole, None).await?.holding(&named, self.limit);
-            if !found.entries.is_empty() {
-                session.out.note(&format!("there is nothing below {}: these paths contain {named}", request.prefix));
-            }
-        }
-        let is_empty = found.entries.is_empty();
-        found.show(session)?;
-        if is_empty {
-            session.out.note(&format!("no secret of {} matches all filters", request.environment));
-        }
-        Ok(())
-    }
-}
-
-/// Searches page by page, until there are `limit` entries or no more pages.
-async fn search(client: &Client, mut request: v1::SearchRequest, limit: Option<usize>) -> Result<Pages, Failure> {
-    let mut found = Pages::new(limit);
-    loop {
-        let answer = client.secrets().search(request.clone()).await.doing(|| format!("search {}", request.environment))?;
-        let Some(cursor) = found.add(answer) else { return Ok(found) };
-        request.cursor = cursor;
-    }
-}
-
-fn page(limit: Option<usize>) -> u32 {
+pub(super) fn page(limit: Option<usize>) -> u32 {
     limit.and_then(|limit| u32::try_from(limit).ok()).map_or(PAGE_ENTRIES_MAX, |limit| limit.clamp(1, PAGE_ENTRIES_MAX))
 }
 
@@ -171,30 +104,24 @@ impl Pages {
         wanted.then_some(page.next_cursor)
     }
 
-    /// The entries whose paths contain the text, whatever its case.
-    fn holding(mut self, text: &str, limit: Option<usize>) -> Pages {
-        let text = text.to_lowercase();
-        self.entries.retain(|entry| entry.path.to_lowercase().contains(&text));
-        self.entries.truncate(limit.unwrap_or(usize::MAX));
-        self
-    }
-
     fn show(self, session: &Session) -> Result<(), Failure> {
         let document = |entry: &v1::ListEntry| match &entry.secret {
             Some(secret) => summary_document(secret),
             None => json!({ "folder": entry.path }),
         };
         let documents: Vec<_> = self.entries.iter().map(document).collect();
-        session.out.show(&json!({ "entries": documents, "index": self.index }), |out| {
-            let titles = ["PATH", "VERSION", "TYPE", "OWNER", "TAGS", "UPDATED", "EXPIRES"];
-            let ending = self.entries.iter().any(|entry| entry.secret.as_ref().is_some_and(|secret| secret.expires_at_ms > 0));
-            let shown = if ending { &titles[..] } else { &titles[..titles.len() - 1] };
-            table::rows(out, shown, self.entries.iter().map(|entry| row(entry).into_iter().take(shown.len())))
-        })
+        session.out.show(&json!({ "entries": documents, "index": self.index }), |out| write_entries(out, &self.entries))
     }
 }
 
-fn row(entry: &v1::ListEntry) -> Vec<String> {
+pub(super) fn write_entries(out: &mut dyn Write, entries: &[v1::ListEntry]) -> io::Result<()> {
+    let titles = ["PATH", "VERSION", "TYPE", "OWNER", "TAGS", "UPDATED", "EXPIRES"];
+    let ending = entries.iter().any(|entry| entry.secret.as_ref().is_some_and(|secret| secret.expires_at_ms > 0));
+    let shown = if ending { &titles[..] } else { &titles[..titles.len() - 1] };
+    table::rows(out, shown, entries.iter().map(|entry| row(entry).into_iter().take(shown.len())))
+}
+
+pub(super) fn row(entry: &v1::ListEntry) -> Vec<String> {
     let Some(secret) = &entry.secret else { return vec![entry.path.clone()] };
     let version = if secret.deleted { "deleted".to_owned() } else { format!("v{}", secret.newest_version) };
     let tags = secret.tags.join(",");
@@ -260,14 +187,5 @@ mod tests {
         assert_eq!(some.add(page_of(2, "c")).as_deref(), Some("c"));
         assert_eq!(some.add(page_of(2, "d")), None);
         assert_eq!(some.entries.len(), 3);
-    }
-
-    #[test]
-    fn a_piece_of_a_path_is_found_wherever_it_stands() {
-        let entry = |path: &str| v1::ListEntry { path: path.into(), ..Default::default() };
-        let all = || Pages { entries: ["app/Stripe-key", "db/a", "stripe"].map(entry).into(), limit: 9, index: 1 };
-        let paths = |pages: Pages| pages.entries.into_iter().map(|entry| entry.path).collect::<Vec<_>>();
-        assert_eq!(paths(all().holding("stripe", None)), ["app/Stripe-key", "stripe"]);
-        assert_eq!(paths(all().holding("STRIPE", Some(1))), ["app/Stripe-key"]);
     }
 }

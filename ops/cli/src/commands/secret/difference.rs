@@ -67,7 +67,7 @@ async fn read(client: &Client, (environment, path): &(String, String), version: 
 
 /// One field, or the whole value, that is not the same.
 #[derive(Clone)]
-struct Change {
+pub(super) struct Change {
     /// None for the whole value.
     field: Option<String>,
     before: Option<String>,
@@ -75,7 +75,7 @@ struct Change {
 }
 
 impl Change {
-    fn word(&self) -> &'static str {
+    pub(super) fn word(&self) -> &'static str {
         match (&self.before, &self.after) {
             (None, _) => "added",
             (_, None) => "removed",
@@ -83,11 +83,11 @@ impl Change {
         }
     }
 
-    fn name(&self) -> &str {
+    pub(super) fn name(&self) -> &str {
         self.field.as_deref().unwrap_or("value")
     }
 
-    fn document(&self, reveal: bool) -> Value {
+    pub(super) fn document(&self, reveal: bool) -> Value {
         let length = |text: &Option<String>| text.as_ref().map(|text| text.chars().count());
         let mut document = json!({
             "field": self.field,
@@ -103,7 +103,7 @@ impl Change {
     }
 }
 
-fn changes(before: &Plain, after: &Plain) -> Vec<Change> {
+pub(super) fn changes(before: &Plain, after: &Plain) -> Vec<Change> {
     let (Plain::Fields(old), Plain::Fields(new)) = (before, after) else {
         let whole = Change { field: None, before: Some(before.readable()), after: Some(after.readable()) };
         return if before == after { Vec::new() } else { vec![whole] };
@@ -116,7 +116,7 @@ fn changes(before: &Plain, after: &Plain) -> Vec<Change> {
         .collect()
 }
 
-fn write_changes(out: &mut dyn Write, changes: &[Change], reveal: bool) -> io::Result<()> {
+pub(super) fn write_changes(out: &mut dyn Write, changes: &[Change], reveal: bool) -> io::Result<()> {
     if changes.is_empty() {
         writeln!(out, "  no difference")?;
     }

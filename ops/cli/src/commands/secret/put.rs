@@ -34,7 +34,7 @@ const AUTOMATIC_ROTATION: &str = "Holdfast rotates this value itself before it i
 pub(crate) struct Put {
     /// Path of the secret, such as db/password; production:db/password also names the environment.
     path: String,
-    /// Where to read the value: -, @FILE or ? for the whole value; NAME=-, NAME=@FILE or NAME=? for fields (default: a prompt).
+    /// Where to read the value: -, @FILE or ? for the whole value; NAME=-, NAME=@FILE or NAME=? for fields (default: a pipe or a prompt).
     #[arg(value_name = "SOURCE")]
     sources: Vec<String>,
     /// The value is a JSON object: keep its members as fields.

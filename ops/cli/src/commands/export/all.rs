@@ -1,0 +1,177 @@
+//! `holdfast export --all`: collects everything that the caller can read, and names the rest.
+
+use futures::{StreamExt, TryStreamExt, stream};
+use jiff::Timestamp;
+use proto_client::{Client, v1};
+
+use crate::{
+    commands::{
+        all_below,
+        archive::{Archive, Environment, FORMAT_VERSION, Policy, Role, Secret, VAULT_ENVIRONMENT, Version},
+        bulk,
+        location::Location,
+        permissions::{listable_environments, may},
+        secret::state,
+        secrets,
+    },
+    exit::{Doing, Exit, Failure},
+    output::time,
+    settings::Session,
+};
+
+const IN_FLIGHT: usize = 16;
+const GAPS_SHOWN_MAX: usize = 10;
+const NEVER_INCLUDED: &str = "logins, groups and tokens; transit, PKI and SSH keys; the audit log; other settings, such as \
+    rotation schedules, value rules, stores, pipelines and Vault mounts";
+
+#[derive(Default)]
+pub(super) struct Collection {
+    pub(super) archive: Archive,
+    /// What another caller, or a later run, could have included.
+    gaps: Vec<String>,
+    /// Deleted and expired versions, which nobody can read.
+    unreadable: usize,
+}
+
+impl Collection {
+    /// With `only`, just the secrets of that folder.
+    pub(super) async fn read(session: &Session, client: &Client, only: Option<Location>) -> Result<Collection, Failure> {
+        let mut all = Collection::default();
+        all.archive.holdfast_export = FORMAT_VERSION;
+        all.archive.not_included.push(NEVER_INCLUDED.to_owned());
+        for (environment, is_listable) in listable_environments(client).await? {
+            let name = environment.name.clone();
+            match &only {
+                Some(only) if only.environment == name => all.add_environment(session, client, environment, &only.path).await?,
+                Some(_) => {}
+                None if is_listable => {
+                    let prefix = if name == VAULT_ENVIRONMENT { "kv/" } else { "" };
+                    let added = all.add_environment(session, client, environment, prefix).await;
+                    all.tolerate(&format!("the environment {name}"), added)?;
+                }
+                None => all.gaps.push(format!("the environment {name}: no list permission")),
+            }
+        }
+        match only {
+            Some(only) if all.secret_count() == 0 => {
+                let failure = Failure::new(Exit::NotFound, "nothing was exported", format!("{only} has no secrets"));
+                return Err(failure.next("`holdfast ls` shows what exists"));
+            }
+            Some(only) => {
+                all.archive.not_included.push(format!("policies, roles, and secrets outside {only} or hidden from you"))
+            }
+            None if may(client, "", "", "policies").await? => {
+                let added = all.add_policies_and_roles(client).await;
+                all.tolerate("policies and roles", added)?;
+            }
+            None => all.gaps.push("policies and roles: no policies permission".to_owned()),
+        }
+        all.archive.not_included.extend(all.gaps.clone());
+        Ok(all)
+    }
+
+    pub(super) fn report(&self, session: &Session) -> Result<(), Failure> {
+        let Archive { environments, policies, roles, .. } = &self.archive;
+        let others = format!("environments: {}, policies: {}, roles: {}", environments.len(), policies.len(), roles.len());
+        session.out.note(&format!("exported {}, unencrypted ({others})", secrets(self.secret_count())));
+        session.out.note(&format!("not included: {NEVER_INCLUDED}"));
+        if self.unreadable > 0 {
+            session.out.note(&format!("not included: the values of deleted or expired versions ({})", self.unreadable));
+        }
+        self.gaps.iter().take(GAPS_SHOWN_MAX).for_each(|gap| session.out.warn(&format!("not included: {gap}")));
+        if self.gaps.is_empty() {
+            return Ok(());
+        }
+        let failure = Failure::new(Exit::Partial, "the export is incomplete", "it lacks what is listed in it under not_included");
+        Err(failure.next("export with those permissions, or only your own folder with --prefix"))
+    }
+
+    fn secret_count(&self) -> usize {
+        self.archive.environments.iter().map(|environment| environment.secrets.len()).sum()
+    }
+
+    /// A refusal becomes a gap. An outage or a rate limit ends the export, so that it does not replace a better file.
+    fn tolerate<T>(&mut self, what: &str, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+        match result {
+            Err(failure) if !bulk::is_fatal(&failure) && failure.exit != Exit::OverLimit => {
+                self.gaps.push(format!("{what}: {}", failure.why()));
+                Ok(None)
+            }
+            result => result.map(Some),
+        }
+    }
+
+    async fn add_environment(
+        &mut self,
+        session: &Session,
+        client: &Client,
+        about: v1::Environment,
+        prefix: &str,
+    ) -> Result<(), Failure> {
+        let v1::Environment { name, description, approvals, emergency_approvals, secrets: total, .. } = about;
+        let listed = all_below(client, &name, prefix, true).await?;
+        let hidden = (total as usize).saturating_sub(listed.len());
+        if prefix.is_empty() && hidden > 0 {
+            self.gaps.push(format!("{} of {name}: no list permission", secrets(hidden)));
+        }
+        let histories = stream::iter(listed).map(|secret| without_values(client, &name, secret));
+        let mut secrets: Vec<Secret> = histories.buffered(IN_FLIGHT).try_collect().await?;
+        let mut wanted = Vec::new();
+        for Secret { path, versions, .. } in &mut secrets {
+            for version in versions {
+                match version.state.as_str() {
+                    "live" => wanted.push((path.as_str(), version)),
+                    "destroyed" => {}
+                    state => self.add_unreadable(format!("{name}:{path} v{}: {state}", version.version)),
+                }
+            }
+        }
+        let items = wanted.iter().map(|(path, version)| v1::GetManyItem { path: (*path).to_owned(), version: version.version });
+        let values = bulk::read_permitted(session, client, &name, items.collect()).await?;
+        for ((path, version), value) in wanted.into_iter().zip(values) {
+            let what = format!("{name}:{path} v{}", version.version);
+            if value.is_err() && version.expires.is_some_and(|end| time::has_passed(end.as_millisecond().unsigned_abs())) {
+                self.add_unreadable(format!("{what}: expired"));
+            } else {
+                version.value = self.tolerate(&what, value)?;
+            }
+        }
+        if name != VAULT_ENVIRONMENT || !secrets.is_empty() {
+            self.archive.environments.push(Environment { name, description, approvals, emergency_approvals, secrets });
+        }
+        Ok(())
+    }
+
+    fn add_unreadable(&mut self, sentence: String) {
+        self.unreadable += 1;
+        self.archive.not_included.push(sentence);
+    }
+
+    async fn add_policies_and_roles(&mut self, client: &Client) -> Result<(), Failure> {
+        let policies =
+            client.policies().list(v1::ListPoliciesRequest {}).await.doing(|| "list the policies".to_owned())?.policies;
+        let policies = policies.into_iter().map(|v1::Policy { name, rules, vault_text, .. }| Policy { name, rules, vault_text });
+        self.archive.policies = policies.filter(|policy| policy.name != "root").collect();
+        let roles = client.roles().list(v1::ListRolesRequest {}).await.doing(|| "list the roles".to_owned())?.roles;
+        let role = |v1::Role { name, description, policies, .. }| Role { name, description, policies };
+        self.archive.roles = roles.into_iter().map(role).collect();
+        Ok(())
+    }
+}
+
+async fn without_values(client: &Client, environment: &str, secret: v1::SecretSummary) -> Result<Secret, Failure> {
+    let path = secret.path.clone();
+    let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.clone() };
+    let mut history = client.secrets().history(request).await.doing(|| format!("read the history of {path}"))?.versions;
+    history.sort_by_key(|version| version.version);
+    let at = |ms: u64| Timestamp::from_millisecond(ms.cast_signed()).unwrap_or(Timestamp::MAX);
+    let versions = history.into_iter().map(|version| Version {
+        version: version.version,
+        state: state(&version).to_owned(),
+        created: at(version.created_at_ms),
+        expires: (version.expires_at_ms > 0).then(|| at(version.expires_at_ms)),
+        created_by: version.created_by,
+        value: None,
+    });
+    Ok(Secret { path, metadata: secret.into(), versions: versions.collect() })
+}

@@ -1,0 +1,201 @@
+//! `holdfast import --all`. Each item is compared with the cluster before it is written, so a second run completes an interrupted one.
+
+mod secret;
+
+use std::collections::BTreeMap;
+
+use futures::{StreamExt, stream};
+use proto_client::{Client, ClientError, v1};
+use serde_json::json;
+use tonic::Code;
+
+use super::{IN_FLIGHT, Import, vault};
+use crate::{
+    commands::{
+        archive::{Archive, Environment, Policy, Role, VAULT_ENVIRONMENT},
+        bulk, expectation,
+        location::environments,
+    },
+    exit::{Doing, Exit, Failure},
+    input,
+    output::mask::harmless,
+    settings::Session,
+};
+
+enum Outcome {
+    Written,
+    Unchanged,
+    /// With the reason.
+    Skipped(&'static str),
+}
+
+struct Importer<'a> {
+    session: &'a Session,
+    client: Client,
+    options: &'a Import,
+}
+
+/// What became of each item, by its description.
+#[derive(Default)]
+struct Report(Vec<(String, Result<Outcome, Failure>)>);
+
+pub(super) async fn run(session: &Session, options: &Import) -> Result<(), Failure> {
+    let archive = Archive::parse(&input::text(&options.file)?)?;
+    let importer = Importer { session, client: session.client().await?, options };
+    let existing = environments(&importer.client).await?;
+    let mut report = Report::default();
+    for environment in &archive.environments {
+        let name = &environment.name;
+        let current = existing.iter().find(|known| known.name == *name);
+        let outcome = importer.environment(environment, current).await;
+        let is_usable = name != VAULT_ENVIRONMENT && (current.is_some() || outcome.is_ok());
+        report.add(format!("environment {name}{}", if is_usable { "" } else { " and its secrets" }), outcome)?;
+        if is_usable {
+            let mut outcomes = stream::iter(&environment.secrets).map(|secret| importer.secret(name, secret)).buffered(IN_FLIGHT);
+            let mut secrets = environment.secrets.iter();
+            while let Some((outcome, secret)) = outcomes.next().await.zip(secrets.next()) {
+                report.add(format!("{name}:{}", secret.path), outcome)?;
+            }
+        }
+    }
+    for policy in &archive.policies {
+        report.add(format!("policy {}", policy.name), importer.policy(policy).await)?;
+    }
+    for role in &archive.roles {
+        report.add(format!("role {}", role.name), importer.role(role).await)?;
+    }
+    report.show(session, options.dry_run)
+}
+
+impl Importer<'_> {
+    /// For an item that exists and differs. `None` means that it is to be overwritten.
+    fn keep_existing(&self, why: &str) -> Option<Result<Outcome, Failure>> {
+        if self.options.skip_existing {
+            return Some(Ok(Outcome::Skipped("it exists")));
+        }
+        (!self.options.overwrite).then(|| Err(Failure::new(Exit::Conflict, "cannot import it", why)))
+    }
+
+    async fn environment(&self, wanted: &Environment, current: Option<&v1::Environment>) -> Result<Outcome, Failure> {
+        let name = &wanted.name;
+        if name == VAULT_ENVIRONMENT {
+            let why = "they belong to mounts of the Vault API: copy those from the running cluster with `holdfast import vault`";
+            return Err(Failure::new(Exit::Usage, "cannot import it", why));
+        }
+        let is_same = |known: &v1::Environment| {
+            (known.approvals, known.emergency_approvals) == (wanted.approvals, wanted.emergency_approvals)
+        };
+        if current.is_some_and(is_same) {
+            return Ok(Outcome::Unchanged);
+        }
+        // An empty environment is a default one, or was created by an interrupted run.
+        if let Some(kept) =
+            current.filter(|known| known.secrets > 0).and_then(|_| self.keep_existing("its required approvals differ"))
+        {
+            return kept;
+        }
+        if self.options.dry_run {
+            return Ok(Outcome::Written);
+        }
+        if current.is_none() {
+            let request = v1::CreateEnvironmentRequest { name: name.clone(), description: wanted.description.clone() };
+            if is_same(&self.client.environments().create(request).await.doing(|| format!("create {name}"))?) {
+                return Ok(Outcome::Written);
+            }
+        }
+        let (approvals, emergency_approvals) = (Some(wanted.approvals), Some(wanted.emergency_approvals));
+        let request = v1::SetEnvironmentRequest { name: name.clone(), approvals, emergency_approvals };
+        self.client.environments().set(request).await.doing(|| format!("set the approvals of {name}"))?;
+        Ok(Outcome::Written)
+    }
+
+    async fn policy(&self, Policy { name, rules, vault_text }: &Policy) -> Result<Outcome, Failure> {
+        let what = || format!("import the policy {name}");
+        let current = optional(self.client.policies().get(v1::GetPolicyRequest { name: name.clone() }).await).doing(what)?;
+        if let Some(current) = &current {
+            if current.vault_text == *vault_text && (!vault_text.is_empty() || current.rules == *rules) {
+                return Ok(Outcome::Unchanged);
+            }
+            if let Some(kept) = self.keep_existing("it exists with other rules") {
+                return kept;
+            }
+        }
+        if self.options.dry_run {
+            return Ok(Outcome::Written);
+        }
+        if vault_text.is_empty() {
+            let policy = Some(v1::Policy { name: name.clone(), rules: rules.clone(), ..Default::default() });
+            let expect = expectation(Some(current.map_or(0, |policy| policy.version)));
+            self.client.policies().put(v1::PutPolicyRequest { policy, expect }).await.doing(what)?;
+        } else {
+            vault::write_policy(self.session, name, vault_text).await?;
+        }
+        Ok(Outcome::Written)
+    }
+
+    async fn role(&self, Role { name, description, policies }: &Role) -> Result<Outcome, Failure> {
+        let what = || format!("import the role {name}");
+        let current = optional(self.client.roles().get(v1::GetRoleRequest { name: name.clone() }).await).doing(what)?;
+        if let Some(current) = &current {
+            if (&current.description, &current.policies) == (description, policies) {
+                return Ok(Outcome::Unchanged);
+            }
+            if let Some(kept) = self.keep_existing("it exists with other policies or another description") {
+                return kept;
+            }
+        }
+        if !self.options.dry_run {
+            let (name, description, policies) = (name.clone(), description.clone(), policies.clone());
+            let expect = expectation(Some(current.map_or(0, |role| role.version)));
+            self.client.roles().put(v1::PutRoleRequest { name, description, policies, expect }).await.doing(what)?;
+        }
+        Ok(Outcome::Written)
+    }
+}
+
+impl Report {
+    fn add(&mut self, item: String, outcome: Result<Outcome, Failure>) -> Result<(), Failure> {
+        match outcome {
+            Err(failure) if bulk::is_fatal(&failure) => {
+                Err(failure.next("run the same command again; until it finishes, some secrets may have an older value"))
+            }
+            outcome => {
+                self.0.push((item, outcome));
+                Ok(())
+            }
+        }
+    }
+
+    fn show(&self, session: &Session, dry_run: bool) -> Result<(), Failure> {
+        let (mut counts, mut items, mut lines) = (BTreeMap::<&str, usize>::new(), Vec::new(), Vec::new());
+        for (item, outcome) in &self.0 {
+            let (done, reason) = match outcome {
+                Ok(Outcome::Written) => ("written", None),
+                Ok(Outcome::Unchanged) => ("unchanged", None),
+                Ok(Outcome::Skipped(why)) => ("skipped", Some(*why)),
+                Err(failure) => ("failed", Some(failure.why())),
+            };
+            *counts.entry(done).or_default() += 1;
+            items.push(json!({ "item": item, "done": done, "reason": reason }));
+            lines.extend(reason.map(|why| format!("{done}: {item}: {why}")));
+            lines.extend((dry_run && done == "written").then(|| format!("would write {item}")));
+        }
+        let [written, unchanged, skipped, failed] =
+            ["written", "unchanged", "skipped", "failed"].map(|done| counts.remove(done).unwrap_or(0));
+        let start = if dry_run { "dry run: " } else { "" };
+        lines.push(format!("{start}{written} written, {unchanged} unchanged, {skipped} skipped, {failed} failed"));
+        let document =
+            json!({ "dry_run": dry_run, "written": written, "unchanged": unchanged, "skipped": skipped, "items": items });
+        session.out.show(&document, |out| lines.iter().try_for_each(|line| writeln!(out, "{}", harmless(line))))?;
+        if failed == 0 {
+            return Ok(());
+        }
+        let failure =
+            Failure::new(Exit::Partial, "the import is incomplete", format!("{failed} of {} items failed", self.0.len()));
+        Err(failure.next("fix the causes and run it again; for items that exist, add --overwrite or --skip-existing"))
+    }
+}
+
+fn optional<T>(answer: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+    answer.map(Some).or_else(|error| if error.code == Code::NotFound { Ok(None) } else { Err(error) })
+}

@@ -1,0 +1,118 @@
+//! Imports one secret of an archive: the versions that have a value, oldest first.
+
+use jiff::Timestamp;
+use proto_client::v1;
+
+use super::{Importer, Outcome, optional};
+use crate::{
+    commands::{
+        archive::{Metadata, Secret, Version},
+        bulk, expectation,
+    },
+    exit::{Doing, Exit, Failure},
+    value::Plain,
+};
+
+impl Importer<'_> {
+    pub(super) async fn secret(&self, environment: &str, secret: &Secret) -> Result<Outcome, Failure> {
+        let now = Timestamp::now();
+        let is_usable = |version: &&Version| version.value.is_some() && version.expires.is_none_or(|end| end > now);
+        // Otherwise an older value would become the current one.
+        let Some(newest) = secret.versions.last().filter(is_usable) else {
+            return Ok(Outcome::Skipped("its newest version is deleted, has expired, or was not exported"));
+        };
+        let versions: Vec<&Version> = secret.versions.iter().filter(is_usable).collect();
+        let request = v1::HistoryRequest { environment: environment.to_owned(), path: secret.path.clone() };
+        let history = optional(self.client.secrets().history(request).await).doing(|| format!("find {}", secret.path))?;
+        let Some(current) = history.and_then(|history| history.secret) else {
+            return self.write(environment, secret, &versions, None).await;
+        };
+        let value = self.current_value(environment, &current).await?;
+        let is_current = |version: &Version| value.as_ref().zip(version.value.as_ref()).is_some_and(|(a, b)| a.is_equivalent(b));
+        let has_same_metadata = Metadata::from(current.clone()) == secret.metadata;
+        if let Some(([.., last_written], rest @ [_, ..])) = versions.split_at_checked(current.newest_version as usize)
+            && is_current(last_written)
+            && has_same_metadata
+        {
+            if self.options.skip_existing {
+                let why = "it has only the older versions of the file; an import without --skip-existing adds the others";
+                return Err(Failure::new(Exit::Conflict, "cannot import it", why));
+            }
+            return self.write(environment, secret, rest, Some(&current)).await;
+        }
+        let (why, missing) = match (is_current(newest), has_same_metadata) {
+            (true, true) => return Ok(Outcome::Unchanged),
+            (true, false) => ("it exists with other metadata", None),
+            _ if current.deleted => ("it exists, and is deleted", Some(newest)),
+            _ => ("it exists with another value", Some(newest)),
+        };
+        match self.keep_existing(why) {
+            Some(kept) => kept,
+            None => self.write(environment, secret, missing.as_slice(), Some(&current)).await,
+        }
+    }
+
+    /// `None` if it is deleted or has expired.
+    async fn current_value(&self, environment: &str, current: &v1::SecretSummary) -> Result<Option<Plain>, Failure> {
+        let request =
+            v1::GetRequest { environment: environment.to_owned(), path: current.path.clone(), version: current.newest_version };
+        match self.client.secrets().get(request).await.doing(|| format!("read {}", current.path)) {
+            Err(failure) if failure.exit == Exit::Conflict => Ok(None),
+            answer => Ok(Some(Plain::from(answer?.value))),
+        }
+    }
+
+    async fn write(
+        &self,
+        environment: &str,
+        secret: &Secret,
+        versions: &[&Version],
+        current: Option<&v1::SecretSummary>,
+    ) -> Result<Outcome, Failure> {
+        if self.options.dry_run {
+            return Ok(Outcome::Written);
+        }
+        let path = &secret.path;
+        let (mut newest, mut expires_at_ms) = current.map_or((0, 0), |current| (current.newest_version, current.expires_at_ms));
+        // Sending unchanged metadata could need the metadata permission.
+        let is_described = current.is_some_and(|current| Metadata::from(current.clone()) == secret.metadata);
+        let mut metadata = if is_described { v1::Metadata::default() } else { secret.metadata.clone().into() };
+        let mut refused = None;
+        for version in versions {
+            let ttl_ms = lifetime_ms(version, Timestamp::now()).or((expires_at_ms > 0).then_some(0));
+            let request = v1::PutRequest {
+                environment: environment.to_owned(),
+                path: path.clone(),
+                value: version.value.as_ref().map(v1::Value::from),
+                expect: expectation(Some(newest)),
+                metadata: Some(v1::Metadata { ttl_ms, ..metadata.clone() }),
+            };
+            match self.client.secrets().put(request).await.doing(|| format!("write {path}")) {
+                Ok(answer) => {
+                    answer.warning_text(path).iter().for_each(|warning| self.session.out.warn(warning));
+                    (newest, expires_at_ms, metadata) = (answer.version, answer.expires_at_ms, v1::Metadata::default());
+                }
+                Err(failure) if bulk::is_fatal(&failure) || failure.exit == Exit::Denied => return Err(failure),
+                // A value rule may refuse an old value and accept the current one.
+                Err(failure) => {
+                    let why = format!("version {} was refused: {}", version.version, failure.why());
+                    refused = Some(Failure::new(failure.exit, "cannot import it", why));
+                }
+            }
+        }
+        refused.map_or(Ok(()), Err)?;
+        // Later versions get the whole lifetime, not what was left of it.
+        metadata.ttl_ms = versions.last().and_then(|version| lifetime_ms(version, version.created));
+        if metadata != v1::Metadata::default() {
+            let request =
+                v1::SetMetadataRequest { environment: environment.to_owned(), path: path.clone(), metadata: Some(metadata) };
+            self.client.secrets().set_metadata(request).await.doing(|| format!("set the metadata of {path}"))?;
+        }
+        Ok(Outcome::Written)
+    }
+}
+
+/// At least 1, because 0 would mean that it never expires.
+fn lifetime_ms(version: &Version, from: Timestamp) -> Option<u64> {
+    version.expires.map(|end| (end.as_millisecond() - from.as_millisecond()).max(1).unsigned_abs())
+}

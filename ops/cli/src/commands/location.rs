@@ -1,0 +1,93 @@
+//! An argument that names a secret, a folder or a whole environment.
+
+use std::{collections::BTreeMap, fmt};
+
+use proto_client::{Client, v1};
+use tonic::Code;
+
+use super::{all_below, folder, located, may_be_environment, permissions::may};
+use crate::{
+    exit::{Doing, Exit, Failure},
+    settings::Session,
+};
+
+/// The path of a folder is empty or ends in `/`.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Location {
+    pub(super) environment: String,
+    pub(super) path: String,
+}
+
+impl Location {
+    /// Reads `ENVIRONMENT`, `ENVIRONMENT:PATH` or `PATH`.
+    pub(super) async fn parse(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
+        if let Some(whole) = Location::of_environment(client, text).await? {
+            return Ok(whole);
+        }
+        let (environment, path) = located(session, client, text).await?;
+        Ok(Location { environment, path })
+    }
+
+    /// The whole environment of this name, if there is one.
+    pub(super) async fn of_environment(client: &Client, text: &str) -> Result<Option<Location>, Failure> {
+        if text.is_empty() || text == "/" {
+            let next = "name a secret, a folder or an environment";
+            return Err(Failure::usage("an empty path was given", "it may come from an unset variable", next));
+        }
+        let exists = may_be_environment(text) && environments(client).await?.iter().any(|known| known.name == text);
+        Ok(exists.then(|| Location { environment: text.to_owned(), path: String::new() }))
+    }
+
+    pub(super) fn is_folder(&self) -> bool {
+        self.path.is_empty() || self.path.ends_with('/')
+    }
+
+    pub(super) fn to_folder(&self) -> Location {
+        Location { environment: self.environment.clone(), path: folder(&self.path) }
+    }
+
+    /// The full path of a name that [`Location::list`] returned.
+    pub(super) fn join(&self, name: &str) -> String {
+        format!("{}{name}", self.path)
+    }
+
+    /// Whether this is a folder, also if it was typed without its slash. A secret of the same name comes first.
+    pub(super) async fn means_folder(&self, client: &Client) -> Result<bool, Failure> {
+        if self.is_folder() {
+            return Ok(true);
+        }
+        if may(client, &self.environment, &self.path, "list").await? && !self.list(client, false).await?.is_empty() {
+            return Ok(false);
+        }
+        match self.to_folder().list(client, false).await {
+            Err(failure) if failure.exit == Exit::Denied => Ok(false),
+            below => Ok(!below?.is_empty()),
+        }
+    }
+
+    /// The secrets here, by their names below the folder. The name of a single secret is empty.
+    pub(super) async fn list(&self, client: &Client, with_deleted: bool) -> Result<BTreeMap<String, v1::SecretSummary>, Failure> {
+        let found = if self.is_folder() {
+            all_below(client, &self.environment, &self.path, with_deleted).await?
+        } else {
+            let request = v1::HistoryRequest { environment: self.environment.clone(), path: self.path.clone() };
+            match client.secrets().history(request).await {
+                Err(error) if error.code == Code::NotFound => Vec::new(),
+                answer => Vec::from_iter(answer.doing(|| format!("find {self}"))?.secret),
+            }
+        };
+        let wanted = found.into_iter().filter(|secret| with_deleted || !secret.deleted);
+        Ok(wanted.filter_map(|secret| Some((secret.path.strip_prefix(&self.path)?.to_owned(), secret))).collect())
+    }
+}
+
+impl fmt::Display for Location {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}{}{}", self.environment, if self.path.is_empty() { "" } else { ":" }, self.path)
+    }
+}
+
+pub(super) async fn environments(client: &Client) -> Result<Vec<v1::Environment>, Failure> {
+    let answer = client.environments().list(v1::ListEnvironmentsRequest {}).await;
+    Ok(answer.doing(|| "list the environments".to_owned())?.environments)
+}

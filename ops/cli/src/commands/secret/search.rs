@@ -1,0 +1,188 @@
+//! `holdfast secret search`.
+
+use clap::Args;
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use super::{browse, metadata, summary_document};
+use crate::{
+    commands::{PAGE_ENTRIES_MAX, bulk, folder, permissions::listable_environments, with_environment},
+    exit::{Doing, Exit, Failure},
+    output::table,
+    secret_path::relative,
+    settings::Session,
+    transfer::several,
+};
+
+/// Finds secrets that match every filter.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast secret search stripe
+  holdfast secret search stripe --all
+  holdfast secret search --tag billing --owner team-a
+  holdfast secret search db/ --type password --custom ticket=OPS-7")]
+pub(crate) struct Search {
+    /// Text to find anywhere in the path, in upper or lower case. With a trailing slash, the folder to search.
+    #[arg(default_value = "", hide_default_value = true)]
+    text: String,
+    /// Search all environments that you may list (the default if no environment is set).
+    #[arg(long, alias = "all-envs", alias = "all-environments")]
+    all: bool,
+    /// Only secrets with all of these tags.
+    #[arg(long = "tag", value_name = "TAG", value_delimiter = ',')]
+    tags: Vec<String>,
+    /// Only secrets with all of these custom entries.
+    #[arg(long = "custom", value_name = "NAME=TEXT", value_parser = metadata::pair)]
+    custom: Vec<(String, String)>,
+    /// Only secrets with this owner.
+    #[arg(long, default_value = "", hide_default_value = true)]
+    owner: String,
+    /// Only secrets of this type.
+    #[arg(long = "type", value_name = "TYPE", default_value = "", hide_default_value = true)]
+    kind: String,
+    /// Maximum number of records to show.
+    #[arg(long, value_name = "COUNT")]
+    limit: Option<usize>,
+}
+
+/// Programs rely on `entries` being only the folder of that name, if it exists. Other paths that contain the text are kept apart.
+#[derive(Default)]
+struct Matches {
+    entries: Vec<v1::ListEntry>,
+    others: Vec<v1::ListEntry>,
+    index: u64,
+}
+
+impl Search {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let (environment, text) = match with_environment(&client, &self.text).await? {
+            Some((environment, _)) if self.all => {
+                let why = format!("{} names the environment {environment}", self.text);
+                return Err(Failure::usage("cannot search all environments", why, "omit the environment or --all"));
+            }
+            Some(named) => named,
+            None if self.all || session.environment().is_err() => return self.everywhere(session, &client).await,
+            None => (session.environment()?, relative(&self.text).to_owned()),
+        };
+        let Matches { entries, others, index } = self.find(&client, &environment, &text).await?;
+        let documents = |entries: &[v1::ListEntry]| Vec::from_iter(entries.iter().map(document));
+        let document = json!({ "entries": documents(&entries), "other_matches": documents(&others), "index": index });
+        let all = [entries, others].concat();
+        session.out.show(&document, |out| browse::write_entries(out, &all))?;
+        if all.is_empty() {
+            session.out.note(&format!("no secret of {environment} matches all filters; --all searches every environment"));
+        }
+        Ok(())
+    }
+
+    async fn everywhere(&self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let (mut found, mut denied, mut failed) = (Vec::new(), Vec::new(), Vec::new());
+        for (v1::Environment { name, secrets, .. }, is_listable) in listable_environments(client).await? {
+            if !is_listable {
+                denied.extend((secrets > 0).then_some(name));
+                continue;
+            }
+            match self.find(client, &name, relative(&self.text)).await {
+                Ok(matches) => found.extend(matches.entries.into_iter().chain(matches.others).map(|entry| (name.clone(), entry))),
+                Err(failure) if failure.exit == Exit::Denied => denied.push(name),
+                Err(failure) if failure.exit == Exit::Usage || bulk::is_fatal(&failure) => return Err(failure),
+                Err(failure) => {
+                    session.out.warn(&format!("{failure:#}"));
+                    failed.push(name);
+                }
+            }
+        }
+        found.truncate(self.limit.unwrap_or(usize::MAX));
+        let entries = found.iter().map(|(environment, entry)| {
+            let mut document = document(entry);
+            document["environment"] = json!(environment);
+            document
+        });
+        let not_searched: Vec<_> = denied.iter().chain(&failed).collect();
+        session.out.show(&json!({ "entries": Vec::from_iter(entries), "not_searched": not_searched }), |out| {
+            let rows = found.iter().map(|(name, entry)| [name.clone()].into_iter().chain(browse::row(entry)).take(7));
+            table::rows(out, &["ENVIRONMENT", "PATH", "VERSION", "TYPE", "OWNER", "TAGS", "UPDATED"], rows)
+        })?;
+        if found.is_empty() {
+            session.out.note("no secret that you may list matches all filters");
+        }
+        if !denied.is_empty() {
+            session.out.note(&format!("not searched, because you have no list permission: {}", several(&denied)));
+        }
+        if failed.is_empty() { Ok(()) } else { Err(Failure::told(Exit::Partial)) }
+    }
+
+    async fn find(&self, client: &Client, environment: &str, text: &str) -> Result<Matches, Failure> {
+        let has_filter = !(self.tags.is_empty() && self.custom.is_empty() && self.owner.is_empty() && self.kind.is_empty());
+        if text.ends_with('/') {
+            let below = self.scan(client, environment, text, text).await?;
+            if has_filter || !below.entries.is_empty() {
+                return Ok(below);
+            }
+        }
+        let mut matches = self.scan(client, environment, "", text).await?;
+        if matches.entries.is_empty() && !has_filter {
+            matches.entries = std::mem::take(&mut matches.others);
+        }
+        Ok(matches)
+    }
+
+    async fn scan(&self, client: &Client, environment: &str, prefix: &str, text: &str) -> Result<Matches, Failure> {
+        let mut request = v1::SearchRequest {
+            environment: environment.to_owned(),
+            prefix: prefix.to_owned(),
+            tags: self.tags.clone(),
+            custom: self.custom.iter().cloned().collect(),
+            owner: self.owner.clone(),
+            r#type: self.kind.clone(),
+            limit: if prefix == text { browse::page(self.limit) } else { PAGE_ENTRIES_MAX },
+            cursor: String::new(),
+        };
+        let (mut matches, limit) = (Matches::default(), self.limit.unwrap_or(usize::MAX));
+        loop {
+            let page = client.secrets().search(request.clone()).await.doing(|| format!("search {environment}"))?;
+            matches.add(page.entries, text, limit);
+            if page.next_cursor.is_empty() || matches.entries.len() == limit {
+                return Ok(Matches { index: page.index, ..matches });
+            }
+            request.cursor = page.next_cursor;
+        }
+    }
+}
+
+impl Matches {
+    fn add(&mut self, page: Vec<v1::ListEntry>, text: &str, limit: usize) {
+        let (folder, text) = (folder(text), text.to_lowercase());
+        for entry in page {
+            if entry.path.starts_with(&folder) {
+                self.entries.push(entry);
+            } else if entry.path.to_lowercase().contains(&text) {
+                self.others.push(entry);
+            }
+        }
+        self.entries.truncate(limit);
+        self.others.truncate(limit - self.entries.len());
+    }
+}
+
+fn document(entry: &v1::ListEntry) -> Value {
+    entry.secret.as_ref().map_or_else(|| json!({ "path": entry.path }), summary_document)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_comes_first_and_hides_no_other_match() {
+        let found = |text, limit| {
+            let entry = |path: &str| v1::ListEntry { path: path.into(), ..Default::default() };
+            let mut matches = Matches::default();
+            matches.add(["app/Stripe-key", "db/a", "stripe", "stripe/hook"].map(entry).into(), text, limit);
+            Vec::from_iter(matches.entries.into_iter().chain(matches.others).map(|entry| entry.path))
+        };
+        assert_eq!(found("stripe", 9), ["stripe/hook", "app/Stripe-key", "stripe"]);
+        assert_eq!(found("STRIPE", 1), ["app/Stripe-key"]);
+    }
+}
