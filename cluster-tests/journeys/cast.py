@@ -1,4 +1,4 @@
-"""The people of test_people.py. They are created with the company, because a user's creator could not approve for them."""
+"""The people of the tests. They are created with the company, because a user's creator could not approve for them."""
 
 from testkit import Person
 from testkit.company.people import Method
@@ -7,6 +7,11 @@ METHODS: list[Method] = ["password", "oidc", "ldap"]
 
 GROUPS = {
     "release": ["--allow=staging:app/*:read,promote", "--allow=production:app/*:promote,approve"],
+    "web": [
+        *(f"--allow={name}:web/*:read,list,create,update,delete,promote" for name in ("development", "staging")),
+        "--allow=production:web/*:list,promote",
+    ],
+    "web-leads": ["--allow=*:web/*:approve", "--allow=*:*:audit"],
     "ledger": ["--allow=production:ledger/*:read"],
     "vault-door": ["--allow=production:door/*:read", "--when=mfa"],
     **{f"wide-{method}": [f"--allow=production:{folder}/*:read" for folder in ("used", "unused")] for method in METHODS},
@@ -31,4 +36,5 @@ def _team(method: Method) -> dict[str, Person]:
 TEAMS = {method: _team(method) for method in METHODS}
 # An administrator cannot change a policy that she holds, and the company's first one holds them all.
 SECOND_ADMINISTRATOR = Person("sam", "password", ["administrators"])
-PEOPLE = [SECOND_ADMINISTRATOR, *(person for team in TEAMS.values() for person in team.values())]
+DEVELOPERS = [Person("devi", "oidc", ["web"]), Person("lee", "oidc", ["web-leads"])]
+PEOPLE = [SECOND_ADMINISTRATOR, *DEVELOPERS, *(person for team in TEAMS.values() for person in team.values())]

@@ -10,6 +10,7 @@ from .openbao import OpenBao
 from .postgres import Postgres
 from .processes import BIN, REPOSITORY, TIED, TOOLS, free_ports, until
 from .regions import Regions
+from .terminal import Terminal
 from .totp import totp_code
 from .witness import FakeWitness, LiteWitness
 
@@ -27,6 +28,7 @@ __all__ = [
     "Person",
     "Postgres",
     "Regions",
+    "Terminal",
     "free_ports",
     "node_flags",
     "totp_code",
