@@ -68,7 +68,7 @@ def test_set_get_and_list(dev):
         terminal.paste(key)
         terminal.answer("502 lines pasted", "")
         assert "hidden" not in terminal.finish()
-    assert dev.sh("printf one | holdfast put $APP/piped -q; holdfast get $APP/piped") == "one"
+    assert dev.sh("printf one | holdfast set $APP/piped -q; holdfast get $APP/piped") == "one"
     assert dev.values() == {"typed": "hidden!", "pasted": key, "piped": "one"}
 
 
@@ -120,7 +120,7 @@ def test_run_with_a_token_file_and_an_empty_environment_as_systemd_does(dev):
 
 def test_roll_back_and_undelete(dev):
     dev.put({"KEY": "good", "OTHER": "x"})
-    dev.sh("printf bad | holdfast put $APP/KEY; holdfast secret rollback $APP/KEY 1")
+    dev.sh("printf bad | holdfast put $APP/KEY; holdfast rollback $APP/KEY 1")
     with dev.terminal("holdfast rm -r $APP") as terminal:
         terminal.answer("Type yes", "yes")
         undo = re.findall(r"`(.+?)`", terminal.finish())[0]
@@ -132,12 +132,12 @@ def test_roll_back_and_undelete(dev):
 def test_search_all_environments(dev):
     dev.put({"STRIPE_KEY": "1", "other": "2"})
     dev.put({"stripe/hook": "3"}, "staging")
-    found = dev.json("holdfast secret search stripe --all")
+    found = dev.json("holdfast search stripe --all")
     expected = [f"development:{dev.app}/STRIPE_KEY", f"staging:{dev.app}/stripe/hook"]
     assert [f"{entry['environment']}:{entry['path']}" for entry in found["entries"]] == expected
     assert "finance" in found["not_searched"]
-    assert "stripe/hook" in dev.sh("env -u HOLDFAST_ENV holdfast secret search stripe")
-    assert "STRIPE_KEY" in dev.sh("holdfast secret search stripe")
+    assert "stripe/hook" in dev.sh("env -u HOLDFAST_ENV holdfast search stripe")
+    assert "STRIPE_KEY" in dev.sh("holdfast search stripe")
 
 
 def test_compare_environments(dev):
@@ -169,7 +169,7 @@ def test_a_copy_to_another_environment_waits_for_approval_even_if_she_may_write_
 
 def test_rename_a_service(dev):
     dev.put({"api/A": "1", "api/db/B": "2", "api-docs/C": "3"})
-    dev.sh("printf 4 | holdfast put $APP/api/A; holdfast secret move $APP/api/ $APP/backend/")
+    dev.sh("printf 4 | holdfast put $APP/api/A; holdfast mv $APP/api/ $APP/backend/")
     assert dev.versions() == {"backend/A": 2, "backend/db/B": 1, "api-docs/C": 1}
 
 

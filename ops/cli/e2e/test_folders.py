@@ -35,6 +35,7 @@ class Folders(CommandCase):
     def test_a_copy_replaces_nothing_unasked_and_can_be_repeated(self):
         self.fill({"api/a": "1", "api/b": "2", "new/b": "other"})
         self.fails(6, "already has new/b", "holdfast cp api/ new/")
+        self.fails(3, "is an environment: add -r", "holdfast cp $APP staging")
         for paths in ["api/ prod:api/", "-r $APP prod"]:
             self.assertNotEqual(self.attempt(f"holdfast cp {paths}").returncode, 0)
         for flag, written in [("--skip-existing", ["new/a"]), ("--overwrite", ["new/b"]), ("", [])]:
@@ -71,6 +72,8 @@ class Folders(CommandCase):
         partial = json.loads(self.read("all.json"))
         del partial["environments"][0]["secrets"][0]["versions"][1:]
         self.variables["HOLDFAST_ENV"] += "-new"
+        for command in ["export", "import all.json"]:
+            self.fails(2, "no effect with --all", f"holdfast {command} --all -e staging")
         self.fails(2, "add --all", "holdfast import all.json")
         self.assertEqual(self.json("holdfast import --all all.json --dry-run")["written"], 2)
         self.assertIn("2 written", self.sh("holdfast import --all -", json.dumps(partial)))

@@ -48,8 +48,10 @@ fn argument_of(noun: &str, argument: Arg) -> Arg {
         ("transit", "prefix" | "name") => argument.add(ArgValueCompleter::new(keys)),
         ("lease", "prefix" | "lease") => argument.add(ArgValueCompleter::new(leases)),
         ("ls" | "secret" | "run" | "import" | "export" | "watch" | "audit" | "snapshot" | "promote", "prefix")
+        | ("secret", "text")
         | ("route" | "init", "prefix")
         | ("rotate", "folder") => argument.add(ArgValueCompleter::new(folders)),
+        ("edit", "path") | ("diff" | "copy", "from" | "to") => argument.add(ArgValueCompleter::new(paths)),
         ("route", "path") | ("store", "credential") => argument.add(ArgValueCompleter::new(paths)),
         ("rotate", "path" | "paths" | "target" | "ca") | ("connection", "admin") => argument.add(ArgValueCompleter::new(paths)),
         ("secret", "path" | "paths" | "from" | "to") | ("get" | "put" | "rm", "path" | "paths") | ("snapshot", "path") => {

@@ -31,10 +31,10 @@ const SUMMARY: &str = "\
 
   login URL          Log in; `whoami` shows as whom
   init               Set this repository's environment and folders
-  put PATH           Write a secret
+  put, edit PATH     Write a secret, or change secrets in your editor
   get PATH           Read a secret
-  ls, search         List and find secrets
-  mv, rm             Move and delete secrets
+  ls, search, diff   List, find and compare secrets
+  cp, mv, rm         Copy, move and delete secrets
   history PATH       Show versions; `rollback` and `undelete` restore them
   import, export     Read and write .env, JSON and YAML files
   run -- COMMAND     Run a program with secrets as environment variables

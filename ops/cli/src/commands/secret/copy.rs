@@ -52,6 +52,9 @@ Policies, schedules and routes keep the paths that they name.")]
 pub(crate) struct Move {
     #[command(flatten)]
     paths: Paths,
+    /// Always refused, because a move never overwrites.
+    #[arg(long, hide = true, value_name = "VERSION", value_parser = numbers::version)]
+    if_version: Option<u64>,
 }
 
 #[derive(Args)]
@@ -94,6 +97,9 @@ impl Copy {
 
 impl Move {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        if self.if_version.is_some() {
+            return Err(Failure::usage("cannot use --if-version", "a move never overwrites", "omit it, or use `holdfast copy`"));
+        }
         let client = session.client().await?;
         let (from, to) = self.paths.resolve(session, &client).await?;
         if from.environment != to.environment {
@@ -164,8 +170,13 @@ async fn one(
             Ok(answer) => return wrote(session, &to.path, &to.environment, &answer),
             Err(failure) => failure,
         };
-    let is_folder = matches!(failure.exit, Exit::NotFound | Exit::Denied)
-        && may(client, &from.environment, &from.join("/any"), "list").await.unwrap_or(false)
+    if !matches!(failure.exit, Exit::NotFound | Exit::Denied) {
+        return Err(failure);
+    }
+    if verb == Verb::Copy && matches!(Location::of_environment(client, &from.path).await, Ok(Some(_))) {
+        return Err(failure.next(format!("{} is an environment: add -r", from.path)));
+    }
+    let is_folder = may(client, &from.environment, &from.join("/any"), "list").await.unwrap_or(false)
         && from.means_folder(client).await.unwrap_or(false);
     Err(if is_folder { failure.next(format!("{} is a folder: add -r", from.path)) } else { failure })
 }

@@ -62,7 +62,7 @@ impl Search {
                 return Err(Failure::usage("cannot search all environments", why, "omit the environment or --all"));
             }
             Some(named) => named,
-            None if self.all || session.environment().is_err() => return self.everywhere(session, &client).await,
+            None if self.all || has_no_environment(session) => return self.everywhere(session, &client).await,
             None => (session.environment()?, relative(&self.text).to_owned()),
         };
         let Matches { entries, others, index } = self.find(&client, &environment, &text).await?;
@@ -164,6 +164,11 @@ impl Matches {
         self.entries.truncate(limit);
         self.others.truncate(limit - self.entries.len());
     }
+}
+
+/// An empty name or a broken project file is an error instead.
+fn has_no_environment(session: &Session) -> bool {
+    session.given_environment().is_none() && session.project_root().is_none() && session.environment().is_err()
 }
 
 fn document(entry: &v1::ListEntry) -> Value {
