@@ -134,7 +134,7 @@ async fn acknowledge(session: &Session, id: u64) -> Result<(), Failure> {
 async fn test(session: &Session, severity: String, text: String) -> Result<(), Failure> {
     let answer = session.client().await?.alerts().test(v1::TestAlertRequest { severity, text }).await;
     let answer = answer.doing(|| "raise a test alert".to_owned())?;
-    let sentence = format!("raised the alert {}; `holdfast alert sinks` shows whether it is delivered", answer.index);
+    let sentence = format!("raised the alert {}; `holdfast alert sink list` shows whether it is delivered", answer.index);
     session.out.done(&json!({ "id": answer.index }), &sentence)
 }
 

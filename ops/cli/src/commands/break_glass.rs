@@ -129,7 +129,7 @@ impl Command {
 
 fn ask_for_notes(id: u64) -> Result<String, Failure> {
     if !io::stdin().is_terminal() {
-        let next = format!("read `holdfast break-glass report {id}`, then add --notes '…'");
+        let next = format!("read `holdfast break-glass report {id}`, then add --comment '…'");
         return Err(Failure::usage("nothing was signed off", "a review needs your findings", next));
     }
     output::to_stderr(&format!("Read `holdfast break-glass report {id}` first. Your findings, in one line:"));

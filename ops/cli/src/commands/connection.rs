@@ -119,7 +119,7 @@ impl Put {
         } else {
             let what = if ["key-webhook", "aws-iam"].contains(&connection.kind.as_str()) { "keys" } else { "passwords" };
             format!(
-                "connection {name} is at v{version}; use `holdfast rotate schedule --connection {name}` to rotate {what} there"
+                "connection {name} is at v{version}; use `holdfast rotate schedule create --connection {name}` to rotate {what} there"
             )
         };
         session.out.done(&document(&connection), &sentence)

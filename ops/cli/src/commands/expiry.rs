@@ -92,7 +92,7 @@ fn write_settings(out: &mut dyn Write, settings: &v1::ExpirySettings) -> io::Res
         ms => [periods.r#type.clone(), time::span(ms), time::span(periods.lead_ms.min(ms / 2))],
     };
     table::rows(out, &["TYPE", "DUE AFTER", "LEAD TIME"], settings.types.iter().map(row))?;
-    let automatic = if settings.automatic { "on" } else { "off; `holdfast expiry set --automatic on` switches it on" };
+    let automatic = if settings.automatic { "on" } else { "off; `holdfast expiry update --automatic on` switches it on" };
     writeln!(out, "\nautomatic rotation of generated values: {automatic}")
 }
 

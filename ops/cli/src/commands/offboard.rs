@@ -180,7 +180,7 @@ impl Offboard {
         // Only --except leaves a duplicate out: with --only, the person would seem to be out while they can still log in.
         let duplicates = inventory.items.iter().filter(|item| self.revoke && item.kind == "duplicate" && item.active);
         let why =
-            "this is probably their login too: offboard it, decide with `holdfast entity duplicates`, or name it with --except";
+            "this is probably their login too: offboard it, decide with `holdfast entity duplicates`, or name it with --exclude";
         steps.extend(duplicates.filter(|item| !is_among(item, &self.except)).map(|item| Step::failed("revoke", &item.id, why)));
         if inventory.omitted > 0 && self.only.is_empty() {
             let why = "ask someone who may manage them";
@@ -193,7 +193,7 @@ impl Offboard {
         let open = inventory.items.iter().filter(|item| item.active && GIVES_ACCESS.contains(&item.kind.as_str()));
         let mut open: Vec<&str> = open.filter(|item| !is_among(item, &self.except)).map(|item| item.id.as_str()).collect();
         open.extend((inventory.omitted > 0).then_some("items that are not listed"));
-        let advice = "revoke, pause or transfer them first, or name them with --except";
+        let advice = "revoke, pause or transfer them first, or name them with --exclude";
         (!open.is_empty()).then(|| format!("{} could get the new values through {}: {advice}", self.name, open.join(", ")))
     }
 }

@@ -95,7 +95,9 @@ impl Run {
         let forbidden = cycle.tasks.iter().filter(|task| task.state == "not-allowed").map(|task| task.action.as_str());
         let forbidden = Vec::from_iter(std::collections::BTreeSet::from_iter(forbidden)).join(",");
         if !forbidden.is_empty() {
-            session.out.note(&format!("to take the actions that are not allowed: holdfast pdca run --apply --allow {forbidden}"));
+            session
+                .out
+                .note(&format!("to take the actions that are not allowed: holdfast remediation run --apply --allow {forbidden}"));
         } else if count(&cycle, "dry-run") > 0 {
             session.out.note("this was a dry run: add --apply to take the actions");
         }

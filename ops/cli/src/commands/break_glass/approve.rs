@@ -124,7 +124,7 @@ async fn enrolled_key(client: &Client, request: &v1::BreakGlassRequest) -> Resul
         Failure::usage(
             format!("cannot approve the request {}", request.id),
             format!("its profile requires a signature, and no key in ~/.ssh is listed for {name}"),
-            format!("give --sign KEY; `holdfast break-glass profile show {}` lists your keys", request.profile),
+            format!("give --sign KEY; `holdfast break-glass profile get {}` lists your keys", request.profile),
         )
     })?;
     Ok(Some(public.with_extension("")).filter(|private| private.is_file()).unwrap_or(public))

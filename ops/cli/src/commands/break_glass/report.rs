@@ -76,7 +76,7 @@ impl Report {
             None => session.out.text(&text)?,
         }
         if status::allows(&request, "review") {
-            session.out.note(&format!("sign it off with: holdfast break-glass review {id} --notes '…'"));
+            session.out.note(&format!("sign it off with: holdfast break-glass review {id} --comment '…'"));
         }
         Ok(())
     }

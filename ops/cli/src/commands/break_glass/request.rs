@@ -106,7 +106,7 @@ async fn chosen_profile(client: &Client, named: Option<String>) -> Result<String
         [] => Err(Failure::usage(
             "nothing was requested",
             "no break-glass profile names you",
-            "check with `holdfast token lookup` that you are logged in as yourself; an administrator can add you to a profile",
+            "check with `holdfast token get` that you are logged in as yourself; an administrator can add you to a profile",
         )),
         [first, ..] => Err(Failure::usage(
             "nothing was requested",

@@ -103,11 +103,11 @@ fn next_steps(request: &Request) -> Vec<(String, String)> {
         (is_pending && is_own, step(&format!("Send this to the approvers (it expires {deadline})"), "approve", "")),
         (is_pending && is_own, step("Wait for them and start", "activate", " --wait")),
         (allows(request, "approve"), step(&format!("Approve it (it expires {deadline})"), "approve", "")),
-        (allows(request, "approve"), step("Or deny it", "deny", " --reason '…'")),
+        (allows(request, "approve"), step("Or reject it", "reject", " --reason '…'")),
         (allows(request, "activate"), step(&format!("Start it (the approval expires {deadline})"), "activate", "")),
         (allows(request, "end"), step("End it early", "end", "")),
         (has_report, step(&report, "report", "")),
-        (has_report && request.state == "ended", step(&review, "review", " --notes '…'")),
+        (has_report && request.state == "ended", step(&review, "review", " --comment '…'")),
     ]
     .into_iter()
     .filter_map(|(applies, step)| applies.then_some(step))

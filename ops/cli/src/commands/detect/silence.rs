@@ -52,7 +52,7 @@ impl Silence {
         let (id, end) = (silence.id, time::local(silence.ends_at_ms));
         session.out.done(
             &document(&silence),
-            &format!("silenced the rule {rule} until {end}; `holdfast detect unsilence {id}` ends that"),
+            &format!("silenced the rule {rule} until {end}; `holdfast detect silence delete {id}` ends that"),
         )
     }
 }

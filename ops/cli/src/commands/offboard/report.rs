@@ -72,7 +72,7 @@ impl Report {
             out.warn(&format!("the list of reads is incomplete: {}", gap.text));
         }
         if self.inventory.items.iter().any(|item| !item.actions.is_empty()) {
-            out.note("to act on the items, add --revoke, --pause or --transfer-to; --only and --except select some of them");
+            out.note("to act on the items, add --revoke, --pause or --transfer-to; --only and --exclude select some of them");
         }
         if !self.reads.secrets.is_empty() && !self.steps.iter().any(|step| step.action == "rotate") {
             out.note(&format!("`holdfast offboard {word} --rotate` rotates what they have read. Without a grace period:"));

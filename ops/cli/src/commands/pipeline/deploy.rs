@@ -183,7 +183,10 @@ async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse
             .next("the old values are in use again; fix the cause"),
         Err(failure) => {
             Failure::new(failure.exit, "the deployment failed, and was not rolled back", format!("{why}; {failure:#}")).next(
-                format!("see what is stored with `holdfast pipeline show {}` and `holdfast secret history PATH`", run.record.id),
+                format!(
+                    "see what is stored with `holdfast pipeline history get {}` and `holdfast secret history PATH`",
+                    run.record.id
+                ),
             )
         }
     }

@@ -87,7 +87,7 @@ impl Status {
         })?;
         emergencies.iter().for_each(|waiting| session.out.note(&emergency::sentence(waiting)));
         if rotations.is_empty() {
-            session.out.note("no matching secret has a rotation schedule; `holdfast rotate schedules` lists the schedules");
+            session.out.note("no matching secret has a rotation schedule; `holdfast rotate schedule list` lists the schedules");
         }
         Ok(())
     }

@@ -35,7 +35,7 @@ pub(super) async fn list(session: &Session, store: Option<&Store>) -> Result<Vec
 /// Fails before a snapshot is saved that could not get its name.
 pub(super) async fn check_unused(session: &Session, store: Option<&Store>, name: &str) -> Result<(), Failure> {
     let Some(old) = list(session, store).await?.into_iter().find(|old| old.name == name) else { return Ok(()) };
-    let next = format!("choose another name, or run `holdfast snapshot unname {name}`");
+    let next = format!("choose another name, or run `holdfast snapshot unpin {name}`");
     Err(Failure::new(Exit::Conflict, format!("cannot use the name {name}"), format!("it is the name of {}", old.file)).next(next))
 }
 
