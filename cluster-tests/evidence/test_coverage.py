@@ -31,9 +31,9 @@ class Searches(CoverageCase):
             answer = self.json(f"holdfast {query} --limit 2 {order}")
             self.assertEqual(len(answer["records"]), 2)
             self.assertEqual([(gap["kind"], gap["seq"]) for gap in answer["coverage"]["gaps"]], [("limit", omitted)])
-        for output in ["--quiet", "--format csv", "--format jsonl"]:
-            self.assertIn("incomplete", self.remarks(f"{query} --limit 2 {output}"))
-            self.assertNotIn("incomplete", self.remarks(f"{query} --limit 3 {output}"))
+        for output in ["", "--format csv", "--format jsonl"]:
+            self.assertEqual(self.remarks(f"{query} --limit 2 {output}"), "note: more records match; raise --limit to see them\n")
+            self.assertNotRegex(self.remarks(f"{query} --limit 3 {output}"), "incomplete|more records")
         self.assertEqual(self.gaps("audit query --subject $APP --operation secret.put --limit 2"), ["limit"])
 
     def test_a_question_about_a_path_names_the_moves_that_hide_records(self):

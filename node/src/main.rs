@@ -63,6 +63,7 @@ enum Subcommands {
     /// Run a development cluster: three nodes in three zones in this process
     Dev(DevOptions),
     /// Create a kit (bootstrap bundle): a directory with certificates, keys and settings for each node
+    #[command(after_help = kit_command::KIT_EXAMPLES)]
     Kit {
         /// Directory to create
         #[arg(long)]
@@ -156,6 +157,7 @@ enum Subcommands {
     /// Fence a stopped node of an old primary and export its last audit records; `holdfast cluster standby failback` runs this
     ExportBranch(branch_command::ExportBranch),
     /// Restore a lost cluster from its snapshots, starting with this node, whose data directory must be empty
+    #[command(after_help = kit_command::RESTORE_STEPS)]
     Restore {
         /// Settings of the node, with the cluster's old seal file
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]

@@ -10,9 +10,10 @@ const LINES_MAX: usize = 50;
 pub fn describe(report: &RestoreReport, seconds: f64) -> String {
     let word = if report.dry_run { "would be restored" } else { "was restored" };
     let environments: Vec<String> = report.environments.iter().map(|(name, secrets)| format!("{name} {secrets}")).collect();
+    let members: Vec<String> = report.members.iter().map(u64::to_string).collect();
     let mut text = format!(
-        "cluster {} {word} at record {}, epoch {}: {} secrets ({}), {} values\nfrom {} ({} bytes)\nchain {}\nstate {}\n{} \
-         tokens revoked; members: {:?}",
+        "cluster {} {word} at record {}, as epoch {} ({seconds:.1} s)\nsecrets: {} ({}), with {} versions\nsnapshots: {} ({} bytes)\n\
+         audit chain hash: {}\nstate digest: {}\ntokens revoked: {}\nnode ids: {}",
         report.cluster,
         report.revision,
         report.epoch,
@@ -24,7 +25,7 @@ pub fn describe(report: &RestoreReport, seconds: f64) -> String {
         report.chain,
         report.state_digest,
         report.tokens_ended,
-        report.members,
+        members.join(", "),
     );
     text.push_str(&format!("\nbackup location: {}", report.restorable));
     if report.values_gone > 0 {
@@ -42,13 +43,12 @@ pub fn describe(report: &RestoreReport, seconds: f64) -> String {
         }
         None => "\nthis location has no audit backup: the journal starts anew, unless backup.to has one".to_owned(),
     });
-    for line in loss(&report.later).into_iter().chain(role(report)) {
+    for line in loss(&report.later).into_iter().chain([String::new()]).chain(role(report)) {
         text.push_str(&format!("\n{line}"));
     }
     if let Some(file) = &report.token_file {
-        text.push_str(&format!("\nthe new root token is in {file}: start this node, then the others"));
+        text.push_str(&format!("\nthe new root token is in {file}\nnext: start this node, then the others, and run `holdfast cluster status --token-file {file}`"));
     }
-    text.push_str(&format!("\n{seconds:.1} s"));
     text
 }
 
@@ -58,10 +58,11 @@ fn role(report: &RestoreReport) -> Vec<String> {
             "this is a test copy: it changes no database, store or backup, and sends no alerts or audit streams".to_owned(),
         ];
     }
-    let mut lines = vec![format!(
-        "this is the live cluster: nodes of the epochs {:?} stop, but only if it runs with their backup.to. For a trial, use --test-copy",
-        report.supersedes
-    )];
+    let mut lines = vec![
+        "this cluster replaces the old one; for a trial, restore with --test-copy instead".to_owned(),
+        "old nodes that still run stop by themselves only if both clusters have the same backup.to; otherwise you must stop them"
+            .to_owned(),
+    ];
     if report.paused > 0 {
         lines.push(format!("{} connections and stores are paused until `holdfast connection check` or `holdfast store check`; {} dynamic database \
              users are then dropped", report.paused, report.leases_ended));

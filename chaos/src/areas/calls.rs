@@ -106,7 +106,16 @@ mod tests {
 
     fn refusal(code: Code) -> Result<(), ClientError> {
         let (message, endpoint) = (String::new(), String::new());
-        Err(ClientError { code, message, hint: None, request_id: Uuid::nil(), endpoint, attempts: 1, outcome_unknown: false })
+        Err(ClientError {
+            code,
+            message,
+            hint: None,
+            case: None,
+            request_id: Uuid::nil(),
+            endpoint,
+            attempts: 1,
+            outcome_unknown: false,
+        })
     }
 
     #[test]

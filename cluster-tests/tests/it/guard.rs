@@ -113,7 +113,7 @@ async fn a_violation_is_refused_with_a_pointer_journalled_and_arrives_as_a_signe
     let dev = world.who("dev", &["development:*:read,update,create,list"]).await;
     let refused = get(&dev, "production", "db/password").await.unwrap_err();
     assert_eq!(refused.code, Code::PermissionDenied);
-    assert!(refused.message.ends_with("the one for development is development:db/password"), "{refused}");
+    assert!(refused.message.ends_with("Did you mean development:db/password?"), "{refused}");
     // The door opens an old version for a patch: it finds the wall, too.
     let patch = v1::PatchRequest {
         environment: "production".into(),

@@ -38,7 +38,9 @@ impl Desk {
             }
             let foreign: Vec<_> = FOREIGN.iter().filter(|word| said.contains(**word)).collect();
             assert!(foreign.is_empty() && !said.contains("  in "), "{arguments:?} says {foreign:?}: {said}");
-            let is_ours = said.contains("\n  why: ") && said.lines().any(|line| line.starts_with(" next: ") && line.len() > 15);
+            let is_ours = said.contains("\n  why: ");
+            // A message about invalid input says itself what is valid.
+            assert!(*code == 2 || said.contains("\n next: "), "{arguments:?} gives no advice: {said}");
             assert!(is_ours || said.contains("For more information, try '--help'"), "{arguments:?}: {said}");
         }
     }

@@ -1,9 +1,11 @@
 //! The one table from refusals and faults to statuses of gRPC, and from those to HTTP.
 
+mod case;
 mod problem;
 mod refused;
 mod told;
 
+pub use case::name_missing_environment;
 pub use problem::{http_status, problem, problem_text, problem_with};
 pub use refused::{Code, Refused};
 
@@ -27,7 +29,7 @@ pub const RETRY_AFTER: &str = "retry-after-ms";
 /// The metadata key that says which kind of refusal it is, in one word for programs.
 pub const REASON: &str = "holdfast-reason";
 
-/// The metadata key that tells the other APIs of this node which case of a reason it is, so that none of them reads the message.
+/// The metadata key that tells the CLI and the other APIs of this node which case of a reason it is, so that none of them reads the message.
 const CASE: &str = "holdfast-case";
 /// A policy that the request names does not exist.
 pub const MISSING_POLICY: &str = "missing-policy";
@@ -44,7 +46,10 @@ impl From<Refused> for Status {
             Refused::Rejected(rejection) => say_why(metadata, rejection),
             Refused::Lost(Lost::Unknown(_)) => say(metadata, OUTCOME, "unknown"),
             Refused::Elsewhere(_) => say(metadata, ELSEWHERE, "true"),
-            Refused::Later(_) => say(metadata, RETRY, "later"),
+            Refused::Later(_) => {
+                say(metadata, RETRY, "later");
+                say(metadata, CASE, "external-system");
+            }
             Refused::RepeatedShare(_) => say(metadata, CASE, REPEATED_SHARE),
             Refused::Lost(Lost::Unavailable(_)) | Refused::Plain(..) => {}
         }
@@ -66,8 +71,8 @@ fn say_why(metadata: &mut MetadataMap, rejection: &Rejection) {
     if let Some(hint) = told::hint(rejection).and_then(|hint| hint.parse().ok()) {
         metadata.insert(HINT, hint);
     }
-    if matches!(rejection, Rejection::NotFound { what, .. } if what == "policy") {
-        say(metadata, CASE, MISSING_POLICY);
+    if let Some(case) = case::of(rejection).and_then(|case| case.parse().ok()) {
+        metadata.insert(CASE, case);
     }
     if let Rejection::Throttled { retry_ms, .. } = rejection {
         metadata.insert(RETRY_AFTER, (*retry_ms).into());

@@ -22,7 +22,7 @@ class Alerts(CommandCase):
         number = self.json("holdfast alert test --severity critical --text $APP")["id"]
         until("the alert is delivered", lambda: self.row("holdfast alert list --open", "ID", number)["STATE"] == "delivered")
         self.assertIn(self.app, str(received))
-        self.assert_includes(self.row("holdfast alert sinks", "NAME", self.app), {"LEAST": "critical", "KINDS": "all"})
+        self.assert_includes(self.row("holdfast alert sinks", "NAME", self.app), {"MIN SEVERITY": "critical", "KINDS": "all"})
 
         self.fails(4, "may not", f"holdfast alert ack {number}", HOLDFAST_TOKEN=self.token("$APP:*:read"))
         self.sh(f"holdfast alert ack {number}")

@@ -73,7 +73,7 @@ class Proofs(Case):
         self.fails(8, "line 1 ends with a blank", "holdfast audit verify --proof pasted")
         self.fails(2, "already exists", f"holdfast audit prove {record} --out proof")
         self.fails(3, "record 99999999 does not exist", "holdfast audit prove 99999999")
-        self.fails(3, "next: `holdfast audit query`", "holdfast audit prove 0")
+        self.fails(3, "the journal has records 1 to", "holdfast audit prove 0")
         self.fails(4, "may not read the journal", "holdfast audit prove 1", HOLDFAST_TOKEN=self.token("development:*:audit"))
 
     def test_a_consistency_proof_must_start_from_the_checkpoint_that_the_auditor_kept(self):

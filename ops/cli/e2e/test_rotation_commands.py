@@ -12,7 +12,7 @@ class Rotation(CommandCase):
         self.assertIn("there is no secret db yet", self.attempt("holdfast rotate schedule db --never").stderr)
         self.sh("holdfast rotate schedule api/ --every weekly --strategy immediate")
         self.sh("holdfast rotate schedule --type password --cron '0 3 * * 1' --time-zone Europe/Berlin")
-        rows = {row["FOR"]: row for row in parse_table(self.sh("holdfast rotate schedules"))}
+        rows = {row["PATH"]: row for row in parse_table(self.sh("holdfast rotate schedules"))}
         self.assertEqual(
             {name: row["STRATEGY"] for name, row in rows.items()},
             {"db": "graceful", "api/": "immediate", "type password": "graceful"},
@@ -30,7 +30,7 @@ class Rotation(CommandCase):
         self.fails(2, "several environments", "holdfast rotate now generated development:other")
         self.fails(2, "--ics", "holdfast rotate status --ics -o json")
         partial = self.fails(9, "", "holdfast rotate now generated manual")
-        answers = {row["PATH"]: row["ANSWER"] for row in parse_table(partial.stdout)}
+        answers = {row["PATH"]: row["RESULT"] for row in parse_table(partial.stdout)}
         self.assertEqual(answers["generated"], "will change now")
         self.assertRegex(answers["manual"], "^refused: .*schedule")
         until("the secret is rotated", lambda: self.version("generated") == 2)

@@ -92,7 +92,7 @@ class Secrets(CommandCase):
         self.sh("holdfast rule put $APP --in $APP --min-length 16 --ttl-max 1h")
         self.assertIn(
             (self.app, "v2", self.app, "*", "at least 16 characters; valid for at most 1h"),
-            self.columns("holdfast rule list", "NAME", "VERSION", "IN", "PATH", "WANTS"),
+            self.columns("holdfast rule list", "NAME", "VERSION", "ENVIRONMENT", "PATH", "REQUIRES"),
         )
         found = self.json("holdfast rule check --in $APP")
         self.assertIn(("old", self.app), [(one["path"], one["rule"]) for one in found["findings"]])

@@ -22,6 +22,8 @@ fn checked(text: &str) -> Result<&str, Failure> {
     ))
 }
 
+const LIST: &str = "`holdfast token list` shows each token's accessor";
+
 /// Hexadecimal digits of a whole accessor.
 const DIGITS: usize = 24;
 /// Fewer say too little.
@@ -33,11 +35,14 @@ const DIGITS_MIN: usize = 4;
 /// When it is a token itself, or several accessors begin so.
 pub(crate) async fn of_token(client: &Client, text: &str) -> Result<String, Failure> {
     checked(text)?;
+    if !text.is_empty() && text.len() != DIGITS && !is_start(text) {
+        return Err(not_an_accessor(client, text).await);
+    }
     if !is_start(text) {
         return Ok(text.to_owned());
     }
     let tokens = client.tokens().list(v1::ListTokensRequest {}).await.doing(|| format!("look for the token {text}"))?.tokens;
-    only(text, tokens.into_iter().map(|token| token.accessor))
+    only(text, tokens.into_iter().map(|token| token.accessor)).map_err(|failure| failure.or_next(Some(LIST.to_owned())))
 }
 
 /// As `of_token`, for a secret id of a machine.
@@ -52,6 +57,18 @@ pub(crate) async fn of_secret_id(client: &Client, machine: &str, text: &str) -> 
     let found = client.machines().list_secret_ids(v1::MachineRequest { name: machine.to_owned() }).await;
     let found = found.doing(|| format!("look for the secret id {text} of {machine}"))?;
     only(text, found.secret_ids.into_iter().map(|secret_id| secret_id.accessor))
+}
+
+/// People try the token's name. Any other text may be a secret, and is not quoted.
+async fn not_an_accessor(client: &Client, text: &str) -> Failure {
+    let tokens = client.tokens().list(v1::ListTokensRequest {}).await.map(|list| list.tokens).unwrap_or_default();
+    let named: Vec<&str> = tokens.iter().filter(|token| token.principal == text).map(|token| token.accessor.as_str()).collect();
+    let next = match named.as_slice() {
+        [only] => format!("use {only}, the accessor of the token of {text}"),
+        _ => LIST.to_owned(),
+    };
+    let why = format!("a token is identified by its accessor: {DIGITS} hexadecimal digits, or at least the first {DIGITS_MIN}");
+    Failure::usage("cannot use that argument", why, next)
 }
 
 fn is_start(text: &str) -> bool {

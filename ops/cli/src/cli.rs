@@ -164,14 +164,15 @@ fn in_plain_words(text: String) -> String {
 
 /// Does what the command line asks for; `noun` is what it is about.
 pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
-    let session = session(&cli).map_err(|failure| advice::given(failure, noun, String::new))?;
+    let session = session(&cli)?;
     let done = commands::dispatch(cli.command, &session, manual_command).await;
     if done.is_ok() && cli.has_environment_flag && !session.has_used_environment() {
         let can_bind = ["cert-role", "issuer", "machine", "token", "user"].contains(&noun);
         let advice = if can_bind { ". To limit tokens to an environment, use --bind-env" } else { "" };
         session.out.warn(&format!("--env had no effect on this command{advice}"));
     }
-    done.map_err(|failure| advice::given(failure, noun, || session.token_advice()))
+    let Err(failure) = done else { return Ok(()) };
+    Err(advice::complete(failure, &session).await)
 }
 
 fn session(cli: &Cli) -> Result<Session, Failure> {

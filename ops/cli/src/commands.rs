@@ -395,8 +395,11 @@ async fn within(client: &Client, environment: &str, text: &str) -> Result<String
 async fn with_environment(client: &Client, text: &str) -> Result<Option<(String, String)>, Failure> {
     let Some((place, path)) = text.split_once(':').filter(|(place, _)| may_be_environment(place)) else { return Ok(None) };
     let known = client.environments().list(v1::ListEnvironmentsRequest {}).await;
-    let known = known.doing(|| format!("check whether {place} is an environment"))?;
+    let known = known.doing(|| format!("access {text}"))?;
     let is_known = known.environments.iter().any(|environment| environment.name == place);
+    if !is_known {
+        crate::advice::environments::warn_of_prefix(place, path, &known.environments);
+    }
     Ok(is_known.then(|| (place.to_owned(), relative(path).to_owned())))
 }
 

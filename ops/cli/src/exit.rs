@@ -1,9 +1,13 @@
-//! How the program ends: exit codes, and errors in three lines: what failed, why, what to do next.
+//! How the program ends: exit codes, and errors that say what failed, why and, if that is known, what to do next.
+
+pub(crate) mod cause;
 
 use std::{fmt, io};
 
 use proto_client::{ClientError, ConfigError};
 use tonic::Code;
+
+pub(crate) use self::cause::Cause;
 
 /// What a script may rely on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,26 +83,6 @@ impl Exit {
             _ => Exit::Unexpected,
         }
     }
-
-    /// What usually helps, whatever the command was about.
-    pub(crate) fn advice(self) -> &'static str {
-        match self {
-            Exit::NotFound => "check the name",
-            Exit::Denied => "`holdfast token lookup` shows the policies of this token; ask for one that allows it",
-            Exit::NotAuthenticated => "`holdfast login` gets a token; or set HOLDFAST_TOKEN, or give --token-file",
-            Exit::Partial => "fix what failed, and retry those items",
-            Exit::Conflict => "check the current state, then try again",
-            Exit::Unavailable => "`holdfast cluster health` shows which nodes answer and what is wrong; use --addr to try others",
-            Exit::Usage => "`holdfast --help` lists the commands",
-            Exit::Integrity => "keep this file and the node as they are, and compare with another node or an older bundle",
-            Exit::OverLimit => "after a rate limit, wait and try again; otherwise reduce the request or delete unused items",
-            Exit::PostureFindings => "run the command that each finding names",
-            Exit::SecretsFound => "rotate each secret, then remove it",
-            Exit::Ok | Exit::Unexpected | Exit::CannotStart | Exit::NoProgram => {
-                "look for the request id in the journal: `holdfast audit query --request ID`"
-            }
-        }
-    }
 }
 
 /// Why a command did not do all that was asked.
@@ -107,7 +91,8 @@ pub(crate) struct Failure {
     pub(crate) exit: Exit,
     what: String,
     why: String,
-    /// What helps, where more is known than what the command was about.
+    cause: Cause,
+    /// Advice that is more specific than that of the cause.
     next: Option<String>,
     /// Nothing is left to tell, or whoever read the output went away.
     silent: bool,
@@ -115,7 +100,7 @@ pub(crate) struct Failure {
 
 impl Failure {
     pub(crate) fn new(exit: Exit, what: impl Into<String>, why: impl Into<String>) -> Failure {
-        Failure { exit, what: what.into(), why: why.into(), next: None, silent: false }
+        Failure { exit, what: what.into(), why: why.into(), cause: Cause::Other, next: None, silent: false }
     }
 
     /// The command line or a setting is wrong.
@@ -139,15 +124,30 @@ impl Failure {
         &self.why
     }
 
+    pub(crate) fn cause(&self) -> &Cause {
+        &self.cause
+    }
+
+    pub(crate) fn caused_by(self, cause: Cause) -> Failure {
+        Failure { cause, ..self }
+    }
+
+    /// The command's own advice, unless the cause [overrides it](Cause::overrides_command).
     pub(crate) fn next(mut self, next: impl Into<String>) -> Failure {
-        self.next = Some(next.into());
+        if !self.cause.overrides_command() {
+            self.next = Some(next.into());
+        }
         self
     }
 
-    /// Where nothing better is known, `advice` says what helps. It gets the exit code.
-    pub(crate) fn or_next(mut self, advice: impl FnOnce(Exit) -> String) -> Failure {
-        self.next = Some(self.next.take().unwrap_or_else(|| advice(self.exit)));
-        self
+    /// The command's own advice for one cause.
+    pub(crate) fn next_for(self, cause: &Cause, next: impl Into<String>) -> Failure {
+        if self.cause == *cause { self.next(next) } else { self }
+    }
+
+    /// Advice that applies unless the command gave its own.
+    pub(crate) fn or_next(self, next: Option<String>) -> Failure {
+        Failure { next: self.next.or(next), ..self }
     }
 }
 
@@ -171,7 +171,7 @@ fn io_words(error: &io::Error) -> (String, &'static str) {
     (why.to_owned(), next)
 }
 
-/// Three lines; in the alternate form one, without advice.
+/// Two lines and any advice; in the alternate form one, without advice.
 impl fmt::Display for Failure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.silent {
@@ -180,8 +180,8 @@ impl fmt::Display for Failure {
         if formatter.alternate() {
             return write!(formatter, "{}: {}", self.what, self.why);
         }
-        let next = self.next.as_deref().unwrap_or(self.exit.advice());
-        write!(formatter, "error: {}\n  why: {}\n next: {next}", self.what, self.why)
+        write!(formatter, "error: {}\n  why: {}", self.what, self.why)?;
+        self.next.clone().or_else(|| self.cause.advice()).map_or(Ok(()), |next| write!(formatter, "\n next: {next}"))
     }
 }
 
@@ -223,7 +223,7 @@ impl Failure {
     pub(crate) fn of_call(what: &str, error: &ClientError) -> Failure {
         let exit = Exit::of(error.code);
         let why = format!("{} (request {}, node {})", error.message, error.request_id, error.endpoint);
-        let failure = Failure::new(exit, format!("cannot {what}"), why);
+        let failure = Failure::new(exit, format!("cannot {what}"), why).caused_by(Cause::of_call(error));
         match &error.hint {
             Some(hint) => failure.next(hint.clone()),
             None => failure,
@@ -282,8 +282,8 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_three_lines() {
-        let text = Failure::new(Exit::Denied, "cannot read db/password", "no rule allows read").to_string();
+    fn an_error_with_advice_is_three_lines() {
+        let text = Failure::new(Exit::Denied, "cannot read db/password", "no rule allows read").next("ask").to_string();
         assert_eq!(text.lines().count(), 3);
         assert!(text.starts_with("error: cannot read db/password\n  why: no rule allows read\n next: "));
     }

@@ -93,7 +93,10 @@ impl Output {
     ) -> Result<(), Failure> {
         let mut out = anstream::stdout().lock();
         match self.format() {
-            Format::Table => people(&mut out)?,
+            Format::Table => {
+                table::fit_to_terminal();
+                people(&mut out)?;
+            }
             Format::Json => out.write_all(document(false).as_bytes())?,
             Format::Yaml => out.write_all(document(true).as_bytes())?,
             Format::Raw | Format::Env => return Err(not_a_value()),

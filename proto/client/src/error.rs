@@ -15,6 +15,9 @@ pub struct ClientError {
     pub message: String,
     /// What to do about it, where the cluster said so (metadata `holdfast-hint`).
     pub hint: Option<String>,
+    /// The exact cause, such as `missing-policy`, or else the error code, such as `not-found`. It is for choosing advice, and may change
+    /// between releases.
+    pub case: Option<Box<str>>,
     /// The id under which the journal holds the call.
     pub request_id: Uuid,
     /// The node that was asked last.
@@ -35,10 +38,16 @@ impl ClientError {
             Code::Unknown | Code::Internal if cause.is_some() => Code::Unavailable,
             code => code,
         };
+        let case = match cause {
+            Some(_) if words::is_unknown_ca(&message) => Some("unknown-ca".to_owned()),
+            Some(cause) => words::is_of_trust(cause).then(|| "certificate".to_owned()),
+            None => text_of(status.metadata(), "holdfast-case").or_else(|| text_of(status.metadata(), "holdfast-reason")),
+        };
         ClientError {
             code,
             message,
             hint: text_of(status.metadata(), "holdfast-hint"),
+            case: case.map(Box::from),
             request_id,
             endpoint: endpoint.to_owned(),
             attempts,

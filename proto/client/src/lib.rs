@@ -47,5 +47,5 @@ pub use crate::{
     services::*,
     streams::{Answers, ReadStream},
     timelines::KnownTimelines,
-    words::of as describe_failure,
+    words::{is_unknown_ca, of as describe_failure},
 };

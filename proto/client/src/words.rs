@@ -49,3 +49,9 @@ pub(crate) fn is_of_trust(cause: &dyn Error) -> bool {
     let theirs = chain(cause).to_ascii_lowercase();
     ["certificate", "alert: unknownca"].iter().any(|piece| theirs.contains(piece))
 }
+
+/// Whether this crate's description of a failed connection is that of an unknown CA.
+#[must_use]
+pub fn is_unknown_ca(description: &str) -> bool {
+    description.contains("the server's certificate is not signed by")
+}

@@ -6,6 +6,8 @@ use raft::Member;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+const EXAMPLE: &str = "write a node as id=1,zone=a,client=10.0.0.1:7100,peer=10.0.0.1:7200";
+
 /// One node of a kit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodePlan {
@@ -27,14 +29,14 @@ impl NodePlan {
     pub fn parse(text: &str) -> Result<NodePlan, String> {
         let mut parts = BTreeMap::new();
         for part in text.split(',') {
-            let (name, value) = part.split_once('=').ok_or_else(|| format!("{part:?} is not name=value"))?;
+            let (name, value) = part.split_once('=').ok_or_else(|| format!("{part:?} is not name=value: {EXAMPLE}"))?;
             let (name, value) = (name.trim(), value.trim());
             if !["id", "zone", "client", "peer"].contains(&name) {
                 return Err(format!("unknown node attribute {name}: use id, zone, client and peer"));
             }
             parts.insert(name, value.to_owned());
         }
-        let mut take = |name: &str| parts.remove(name).ok_or_else(|| format!("{name} is missing"));
+        let mut take = |name: &str| parts.remove(name).ok_or_else(|| format!("{name} is missing: {EXAMPLE}"));
         let id = take("id")?.parse().map_err(|_| "id must be a whole number, 1 or more".to_owned())?;
         Ok(NodePlan { id, client: take("client")?, peer: take("peer")?, zone: take("zone").unwrap_or_default() })
     }
@@ -110,7 +112,7 @@ mod tests {
     fn a_plan_names_what_is_wrong_with_it() {
         let good = NodePlan::parse("id=2,zone=b,client=10.0.0.2:1,peer=10.0.0.2:2").unwrap();
         assert_eq!((good.id, good.zone.as_str()), (2, "b"));
-        assert!(NodePlan::parse("id=2,client=x:1").unwrap_err().contains("peer"));
+        assert!(NodePlan::parse("id=2,client=x:1").unwrap_err().starts_with("peer is missing"));
         assert!(NodePlan::parse("id=2,colour=red").unwrap_err().contains("colour"));
         assert!(NodePlan::parse("id=two,client=a,peer=b").unwrap_err().contains("id"));
     }

@@ -2,8 +2,10 @@
 //!
 //! The text of a [`Rejection`] itself is part of records and never changes.
 
+use super::case::NO_POLICY;
 use jiff::Timestamp;
 use node_domain::Rejection;
+use node_domain::limits::TOKEN_POLICIES_MAX;
 use node_domain::rejection::{ABSENT, NO_RULE, SYSTEM};
 
 /// What the refusal says.
@@ -19,6 +21,7 @@ pub(crate) fn sentence(rejection: &Rejection) -> String {
         }
         Rejection::Conflict { path, found, expected } => conflict(path, found, expected),
         Rejection::Violation { principal, subject, environment, hint } => {
+            let hint = hint.split_once(" is ").map(|(_, own)| format!(". Did you mean {own}?")).unwrap_or_default();
             format!("{principal} has no access to {environment} ({subject}); the attempt was recorded as a violation{hint}")
         }
         Rejection::UnwrappedBefore { at_ms } => format!(
@@ -27,6 +30,9 @@ pub(crate) fn sentence(rejection: &Rejection) -> String {
             moment(*at_ms)
         ),
         Rejection::AgainstRule { .. } => with_durations(&rejection.to_string()),
+        Rejection::Invalid(why) if why.starts_with(NO_POLICY) => {
+            format!("at least one policy or role is required, and at most {TOKEN_POLICIES_MAX} policies are allowed")
+        }
         other => other.to_string(),
     }
 }
@@ -68,6 +74,7 @@ fn conflict(path: &str, found: &str, expected: &str) -> String {
     match (version(found), version(expected)) {
         (Some(found), None) if expected == ABSENT => format!("{path} already exists (version {found})"),
         (None, Some(expected)) if found == ABSENT => format!("{path} does not exist, but version {expected} was expected"),
+        _ if expected == "approved" && is_numbered(found) => format!("{path} is not approved yet: it has {found}"),
         _ if is_numbered(found.trim_start_matches('v')) || is_numbered(expected) => {
             format!("{path} is at {found}, not {expected}")
         }

@@ -5,7 +5,7 @@ use crate::api::writing::sealing;
 use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
 use node_core::engine::values::ValueKey;
-use node_core::status::{Code, Refused};
+use node_core::status::{Code, Refused, name_missing_environment};
 use node_domain::decide::Readable;
 use node_domain::ids::{EnvironmentName, SecretId, SecretPath};
 use node_domain::limits;
@@ -35,7 +35,8 @@ impl ServiceContext {
         let done = self.submit(caller, message, command).await?;
         let environment = EnvironmentName::parse(&message.environment)?;
         let mut readables = readables(done.answer)?;
-        let readable = readables.pop().ok_or_else(|| Refused::internal("the read returned no version"))??;
+        let readable = readables.pop().ok_or_else(|| Refused::internal("the read returned no version"))?;
+        let readable = readable.map_err(|rejection| name_missing_environment(rejection, &done.view.state))?;
         let (secret, version) = (readable.secret, readable.version.number);
         let answer = self.open(&done.view, &environment, readable).await?;
         Ok((answer, (environment, secret, version)))
@@ -81,7 +82,7 @@ impl ServiceContext {
         for readable in readables {
             let opened = match readable {
                 Ok(readable) => self.open(&done.view, &environment, readable).await,
-                Err(rejection) => Err(rejection.into()),
+                Err(rejection) => Err(name_missing_environment(rejection, &done.view.state).into()),
             };
             match opened {
                 // Clients try another node only if the whole call fails.

@@ -342,7 +342,8 @@ impl ServiceContext {
         if decided.answer.is_ok() && caller.operation.creates_key() {
             self.backup.save_through(view.state.stamp()).await;
         }
-        Ok(decided.answer.map(|answer| Done { index: decided.index, answer, view }))
+        let answer = decided.answer.map_err(|rejection| node_core::status::name_missing_environment(rejection, &view.state));
+        Ok(answer.map(|answer| Done { index: decided.index, answer, view }))
     }
 
     /// Brings a command to its outcome, unless its caller has no valid token and too many of those were refused.

@@ -62,7 +62,7 @@ impl Command {
                         let names = grants::names(role.grants.as_ref());
                         [role.name.clone(), role.san_globs.join(","), role.common_names.join(","), names]
                     };
-                    table::rows(out, &["ROLE", "NAMES", "COMMON NAMES", "MAY"], roles.iter().map(row))
+                    table::rows(out, &["ROLE", "NAMES", "COMMON NAMES", "POLICIES"], roles.iter().map(row))
                 })
             }
             Command::Delete { name } => {

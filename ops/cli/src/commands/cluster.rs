@@ -32,7 +32,9 @@ Examples:
   holdfast cluster status -o json")]
     Status,
     /// Show the health of every node; exits 7 if one is not serving or fails a check.
-    #[command(after_help = "No token is needed.\n\nExamples:\n  holdfast cluster health\n  holdfast cluster health -o json")]
+    #[command(after_help = "No token is needed. For monitoring, each node serves /health, and Prometheus metrics at /metrics.\n\
+        Metrics need a token with the cluster capability, except on the port of the setting listen.health.\n\n\
+        Examples:\n  holdfast cluster health\n  holdfast cluster health -o json")]
     Health,
     /// Add a new node as a learner, and create a single-use ticket (join token) for its files.
     Invite(invite::Invite),

@@ -141,7 +141,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
             let (ttl, most) = (time::span(role.ttl_ms), time::span(role.ttl_ms_max));
             [role.name.clone(), role.connection.clone(), role.rights_of.clone(), ttl, most]
         };
-        table::rows(out, &["ROLE", "CONNECTION", "RIGHTS OF", "TTL", "MAX TTL"], answer.roles.iter().map(row))
+        table::rows(out, &["ROLE", "CONNECTION", "PRIVILEGES OF", "TTL", "MAX TTL"], answer.roles.iter().map(row))
     })
 }
 

@@ -265,7 +265,9 @@ impl Import {
     fn fate(&self, answer: Result<v1::PutResponse, Failure>) -> Fate {
         match answer {
             Ok(answer) => Fate::Written(answer.version),
-            Err(failure) if failure.exit == Exit::Conflict && self.skip_existing => Fate::Skipped,
+            Err(failure) if failure.exit == Exit::Conflict && self.skip_existing && !failure.cause().affects_every_item() => {
+                Fate::Skipped
+            }
             Err(failure) => Fate::Failed(failure),
         }
     }
@@ -286,7 +288,9 @@ impl Import {
         let done = written + unchanged + skipped;
         session.out.show(&document, |out| {
             for (path, fate) in &fates {
-                if let Fate::Failed(failure) = fate {
+                if let Fate::Failed(failure) = fate
+                    && (done > 0 || !failure.cause().affects_every_item())
+                {
                     writeln!(out, "failed: {path}: {}", failure.why())?;
                 }
             }
@@ -303,12 +307,11 @@ impl Import {
 /// As [`partial`], with what to do about secrets that are there.
 fn ended(verb: &str, done: usize, asked: usize, failed: Vec<Failure>) -> Result<(), Failure> {
     let has_conflict = failed.iter().any(|failure| failure.exit == Exit::Conflict);
-    let next = if has_conflict {
-        WAY_ON
-    } else {
-        "fix what failed, and import again: --skip-existing leaves existing secrets unchanged"
-    };
-    partial(verb, done, asked, failed).map_err(|failure| failure.next(next))
+    partial(verb, done, asked, failed).map_err(|failure| match (has_conflict, done) {
+        (true, _) => failure.next(WAY_ON),
+        (false, 0) => failure,
+        (false, _) => failure.next("fix what failed, and import again: --skip-existing leaves existing secrets unchanged"),
+    })
 }
 
 fn warn_of_empty(session: &Session, paths: &[&str]) {

@@ -114,7 +114,7 @@ impl Command {
                         let names = grants::names(issuer.grants.as_ref());
                         [issuer.name.clone(), issuer.url.clone(), issuer.audience.clone(), names]
                     };
-                    table::rows(out, &["ISSUER", "URL", "AUDIENCE", "MAY"], issuers.iter().map(row))
+                    table::rows(out, &["ISSUER", "URL", "AUDIENCE", "POLICIES"], issuers.iter().map(row))
                 })
             }
             Command::Delete { name } => {

@@ -84,7 +84,7 @@ fn people(out: &mut dyn Write, status: &v1::KeyStatusResponse) -> io::Result<()>
             [environment.name.clone(), format!("v{}", version.version), version.values.to_string(), added, standing]
         })
     });
-    table::rows(out, &["ENVIRONMENT", "KEY", "VALUES", "ADDED", "STANDING"], rows)
+    table::rows(out, &["ENVIRONMENT", "KEY", "VALUES", "ADDED", "STATE"], rows)
 }
 
 fn document(status: &v1::KeyStatusResponse) -> Value {

@@ -184,7 +184,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
             let last = time::local(machine.last_used_at_ms);
             [machine.name.clone(), machine.role_id.clone(), grants::names(machine.grants.as_ref()), created, last]
         };
-        table::rows(out, &["MACHINE", "ROLE ID", "MAY", "CREATED", "LAST USED"], machines.iter().map(row))
+        table::rows(out, &["MACHINE", "ROLE ID", "POLICIES", "CREATED", "LAST USED"], machines.iter().map(row))
     })
 }
 

@@ -15,7 +15,7 @@ use crate::{
         report_file::{self, ReportFormat},
         time,
     },
-    settings::Session,
+    settings::{Session, variable},
 };
 
 const EXAMPLES: &str = "\
@@ -108,10 +108,14 @@ impl Posture {
             } else {
                 format!("the environment {} (-e or HOLDFAST_ENV)", request.environment)
             };
-            session.out.warn(&format!(
+            let omitted = format!(
                 "findings about the cluster, such as root tokens and missing backups, are left out because of {cause}; \
                  `HOLDFAST_ENV= holdfast posture` includes them"
-            ));
+            );
+            // A flag asks for the narrower report. An exported variable is easily forgotten.
+            let is_by_variable =
+                variable("HOLDFAST_ENV").is_some_and(|name| !name.is_empty() && name.trim() == request.environment);
+            if is_by_variable { session.out.warn(&omitted) } else { session.out.note(&omitted) }
         }
         let report = session.client().await?.posture().report(request).await.doing(|| "create the posture report".to_owned())?;
         // A job whose token sees nothing must not pass.

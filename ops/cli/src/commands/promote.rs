@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::{folder, within},
-    exit::{Doing, Failure},
+    exit::{Cause, Doing, Failure},
     numbers,
     output::{people, table, time},
     settings::Session,
@@ -19,7 +19,8 @@ Examples:
   holdfast promote plan --from staging --to production app/db=app/db app/key
   holdfast promote plan --from staging --to production --prefix app
 
-SOURCE=TARGET maps one secret to another; SOURCE alone keeps the path. No value is shown, only what differs.";
+SOURCE=TARGET maps one secret to another; SOURCE alone keeps the path. No value is shown, only what differs.
+Another person then runs `holdfast promote approve ID`, and `holdfast promote apply ID` copies the values.";
 
 /// Promotions.
 #[derive(Subcommand)]
@@ -106,7 +107,8 @@ impl Command {
             Command::Apply { id } => (client.promotions().apply(request(id)).await, format!("apply the promotion {id}")),
             Command::Cancel { id } => (client.promotions().cancel(request(id)).await, format!("cancel the promotion {id}")),
         };
-        let plan = answer.doing(|| doing)?;
+        let replan = "the secret has changed since the plan was made: create a new one with `holdfast promote plan`";
+        let plan = answer.doing(|| doing).map_err(|failure| failure.next_for(&Cause::SecretVersion, replan))?;
         plan.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
         session.out.show(&document(&plan), |out| people(out, &plan))
     }
@@ -146,7 +148,7 @@ async fn list(session: &Session, client: &Client, open_only: bool) -> Result<(),
             let requester = people::one(&plan.display_names, &plan.requested_by);
             [plan.id.to_string(), plan.state.clone(), way, secrets, requester, approvals(plan), created]
         };
-        let titles = ["ID", "STATE", "WAY", "SECRETS", "REQUESTED BY", "APPROVALS", "CREATED"];
+        let titles = ["ID", "STATE", "DIRECTION", "SECRETS", "REQUESTED BY", "APPROVALS", "CREATED"];
         table::rows(out, &titles, answer.promotions.iter().map(row))
     })
 }
@@ -166,7 +168,7 @@ fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
         [
             ("promotion", plan.id.to_string()),
             ("state", plan.state.clone()),
-            ("way", format!("{} → {}", plan.from, plan.to)),
+            ("direction", format!("{} → {}", plan.from, plan.to)),
             ("requested by", people::one(&plan.display_names, &plan.requested_by)),
             ("approvals", approvals(plan)),
             ("reason", plan.reason.clone()),
@@ -182,7 +184,7 @@ fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
             if item.to_version == 0 { item.from_bytes.to_string() } else { format!("{} → {}", item.to_bytes, item.from_bytes) };
         [item.kind.clone(), from, to, bytes, fields(item), time::local(item.from_created_at_ms)]
     };
-    table::rows(out, &["WHAT", "FROM", "TO", "BYTES", "FIELDS", "MADE"], plan.items.iter().map(row))
+    table::rows(out, &["CHANGE", "FROM", "TO", "BYTES", "FIELDS", "CREATED"], plan.items.iter().map(row))
 }
 
 /// `+port -host ~password`.

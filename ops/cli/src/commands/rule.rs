@@ -141,7 +141,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
             let version = format!("v{}", rule.version);
             [rule.name.clone(), version, any(&rule.environment), any(&rule.path), any(&rule.r#type), wants(rule)]
         };
-        table::rows(out, &["NAME", "VERSION", "IN", "PATH", "TYPE", "WANTS"], answer.rules.iter().map(row))
+        table::rows(out, &["NAME", "VERSION", "ENVIRONMENT", "PATH", "TYPE", "REQUIRES"], answer.rules.iter().map(row))
     })
 }
 
@@ -177,7 +177,7 @@ async fn check(session: &Session, environment: String) -> Result<(), Failure> {
             let version = format!("v{}", found.version);
             [found.environment.clone(), found.path.clone(), version, found.rule.clone(), found.why.clone()]
         };
-        table::rows(out, &["IN", "PATH", "VERSION", "RULE", "WHY"], answer.findings.iter().map(row))?;
+        table::rows(out, &["ENVIRONMENT", "PATH", "VERSION", "RULE", "REASON"], answer.findings.iter().map(row))?;
         writeln!(out, "{} secrets checked{}", answer.checked, if answer.more { "; there are more findings" } else { "" })
     })
 }

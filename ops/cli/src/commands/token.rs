@@ -26,7 +26,9 @@ pub(crate) enum Command {
   holdfast token create ana --policy developer --ttl 8h
   holdfast token create ci/deploy --policy deploy,read-staging --ttl 1h --out ci.token
   holdfast token create ana --role on-call --ttl 8h
-  TOKEN=$(holdfast token create ana --policy developer -o raw)")]
+  TOKEN=$(holdfast token create ana --policy developer -o raw)
+  holdfast policy put ci --allow 'production:app/*:read,list'
+  holdfast token create ci --policy ci --orphan --ttl 30d --out ci.token   for CI: it outlasts your own login")]
     Create {
         /// The principal that the audit log records for this token's requests.
         principal: String,
@@ -274,6 +276,7 @@ async fn lookup(session: &Session, accessor: Option<String>) -> Result<(), Failu
 }
 
 fn facts(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
+    let method = if token.login == "founding" { "initial setup" } else { &token.login };
     table::facts(
         out,
         [
@@ -284,7 +287,7 @@ fn facts(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
             ("roles", token.roles.join(", ")),
             ("created", format!("{} by {}", time::local(token.created_at_ms), token.created_by)),
             ("expires", time::end(token.expires_at_ms)),
-            ("login method", format!("{}{}", token.login, if token.mfa { ", with a second factor" } else { "" })),
+            ("login method", format!("{method}{}", if token.mfa { ", with a second factor" } else { "" })),
             (
                 "renewal",
                 if token.renewal_ms == 0 { String::new() } else { format!("{} at a time", time::span(token.renewal_ms)) },

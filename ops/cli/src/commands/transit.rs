@@ -187,7 +187,7 @@ async fn show(session: &Session, name: String) -> Result<(), Failure> {
         ];
         table::facts(out, facts)?;
         let row = |version: &v1::TransitKeyVersion| [format!("v{}", version.version), time::local(version.created_at_ms)];
-        table::rows(out, &["VERSION", "MADE"], key.versions.iter().map(row))?;
+        table::rows(out, &["VERSION", "CREATED"], key.versions.iter().map(row))?;
         let newest = key.versions.last().map(|version| version.public_key.trim()).unwrap_or_default();
         if newest.is_empty() { Ok(()) } else { writeln!(out, "{newest}") }
     })

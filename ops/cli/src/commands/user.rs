@@ -238,7 +238,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
             let (created, last) = (time::local(user.created_at_ms), time::local(user.last_used_at_ms));
             [user.name.clone(), names, second_factor(user).to_owned(), state(user), created, last]
         };
-        table::rows(out, &["USER", "MAY", "TOTP", "STATE", "CREATED", "LAST USED"], users.iter().map(row))
+        table::rows(out, &["USER", "POLICIES", "TOTP", "STATE", "CREATED", "LAST USED"], users.iter().map(row))
     })
 }
 

@@ -75,7 +75,8 @@ fn advise(failure: Failure) -> Failure {
     if failure.exit != Exit::Denied {
         return failure;
     }
-    failure.next("you need the policies that .holdfast.toml lists, and one with the rule 'vault:token/create:tokens'")
+    failure.next("you need the policies that .holdfast.toml lists, and permission to create tokens for yourself. An administrator grants that with \
+         the rule 'vault:token/create:tokens', where vault is the built-in environment for such permissions")
 }
 
 fn spawn_follower(session: &DevSession, user: &Session) -> std::io::Result<()> {

@@ -35,3 +35,18 @@ pub(crate) fn note(out: &Output, coverage: Option<&v1::Coverage>) {
     coverage.gaps.iter().for_each(|gap| out.warn(&format!("incomplete: {}", gap.text)));
     coverage.notes.iter().for_each(|note| out.note(note));
 }
+
+/// As [`note`], for a search that returned `count` records. Reaching a limit that the user chose is not a gap.
+pub(crate) fn note_search(out: &Output, coverage: Option<&v1::Coverage>, count: usize, chosen_limit: Option<u32>) {
+    let is_as_asked = chosen_limit.is_some_and(|limit| limit as usize == count);
+    let Some(coverage) = coverage.filter(|coverage| is_as_asked && !coverage.complete) else { return note(out, coverage) };
+    let (limits, gaps): (Vec<_>, Vec<_>) = coverage.gaps.iter().cloned().partition(|gap| gap.kind == "limit");
+    if gaps.is_empty() {
+        coverage.notes.iter().for_each(|note| out.note(note));
+    } else {
+        note(out, Some(&v1::Coverage { gaps, ..coverage.clone() }));
+    }
+    if !limits.is_empty() {
+        out.note("more records match; raise --limit to see them");
+    }
+}

@@ -109,9 +109,6 @@ pub(super) fn token(
         return Ok((Some(read_token(&path, out)?), TokenFrom::Login));
     }
     // That of a kit is revoked one day, and its file deleted.
-    if let Some(path) = of_profile.as_ref().filter(|path| !path.exists()) {
-        out.note(&format!("{} does not exist, so no token is sent", path.display()));
-    }
     match of_profile.filter(|path| path.exists()).or_else(|| unbound_token_file(variables)) {
         Some(path) => from_file(path),
         None => Ok((None, TokenFrom::Nowhere)),

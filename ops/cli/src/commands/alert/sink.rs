@@ -166,7 +166,11 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
             let kinds = if sink.kinds.is_empty() { "all".to_owned() } else { sink.kinds.join(",") };
             [sink.name.clone(), sink.place.clone(), sink.least.clone(), kinds, delivered, waiting, sink.last_error.clone()]
         };
-        table::rows(out, &["NAME", "PLACE", "LEAST", "KINDS", "DELIVERED", "WAITING", "LAST ERROR"], answer.sinks.iter().map(row))
+        table::rows(
+            out,
+            &["NAME", "DESTINATION", "MIN SEVERITY", "KINDS", "DELIVERED", "WAITING", "LAST ERROR"],
+            answer.sinks.iter().map(row),
+        )
     })
 }
 

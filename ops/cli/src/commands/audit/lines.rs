@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::{records::document, search};
 use crate::{
+    advice::environments,
     exit::Failure,
     output::{coverage, mask::harmless, spreadsheet::text_cell},
     settings::Session,
@@ -47,6 +48,7 @@ pub(super) async fn print(
     request: v1::QueryRequest,
     format: LineFormat,
     with_detail: bool,
+    chosen_limit: Option<u32>,
 ) -> Result<(), Failure> {
     if !session.out.is_open() {
         return Err(Failure::usage("cannot use both --format and -o", "each of them chooses the output format", "omit -o"));
@@ -55,7 +57,10 @@ pub(super) async fn print(
     let mut out = BufWriter::new(io::stdout());
     // A search that is refused prints no header.
     let mut header = if format == LineFormat::Csv { csv_line(&columns) } else { Vec::new() };
+    let (mut count, mut has_success) = (0, false);
     let print = |record: v1::AuditRecord| {
+        count += 1;
+        has_success |= search::is_success(&record);
         out.write_all(&std::mem::take(&mut header))?;
         let mut document = document(&record, with_detail);
         (document["epoch"], document["program"]) = (record.epoch.into(), record.program.into());
@@ -65,10 +70,13 @@ pub(super) async fn print(
         }
         Ok(())
     };
-    let covered = search::each(session, request, print).await?;
+    let covered = search::each(session, request.clone(), print).await?;
+    if !has_success {
+        environments::warn_if_missing(session, &request.environment).await;
+    }
     out.write_all(&header)?;
     out.flush()?;
-    coverage::note(&session.out, covered.as_ref());
+    coverage::note_search(&session.out, covered.as_ref(), count, chosen_limit);
     Ok(())
 }
 

@@ -5,6 +5,7 @@ use proto_client::v1;
 use serde_json::json;
 
 use crate::{
+    advice::environments,
     commands::{folder, located},
     exit::{Doing, Failure},
     output::{coverage, people, table, time},
@@ -157,8 +158,13 @@ impl Totals {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, named) = located(session, &client, &self.prefix).await?;
-        let request = v1::TotalsRequest { environment, prefix: folder(&named), from_ms: self.since.since.unwrap_or(0) };
+        let request = v1::TotalsRequest {
+            environment: environment.clone(),
+            prefix: folder(&named),
+            from_ms: self.since.since.unwrap_or(0),
+        };
         let answer = client.audit().totals(request).await.doing(|| "count requests".to_owned())?;
+        environments::warn_if_missing(session, &environment).await;
         let v1::TotalsResponse { secrets, counted_from_ms, coverage: covered } = answer;
         let document = |total: &v1::SecretTotals| json!({ "path": total.path, "read": total.read, "changed": total.changed, "refused": total.refused });
         let documents: Vec<_> = secrets.iter().map(document).collect();

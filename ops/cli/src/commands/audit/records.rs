@@ -9,6 +9,7 @@ use super::lines::{self, LineFormat};
 use super::search;
 use crate::{
     accessor,
+    advice::environments,
     commands::located,
     dev_session::offline_at_ms,
     exit::{Doing, Failure},
@@ -118,9 +119,9 @@ pub(crate) struct Query {
     /// Only the records of the secret with this id, even if it was moved.
     #[arg(long, value_name = "ID", default_value_t = 0, hide_default_value = true)]
     secret_id: u64,
-    /// Maximum number of records to show.
-    #[arg(long, value_name = "COUNT", default_value_t = 1_000)]
-    limit: u32,
+    /// Maximum number of records to show (default: 1000).
+    #[arg(long, value_name = "COUNT")]
+    limit: Option<u32>,
     /// Show the oldest records first.
     #[arg(long)]
     oldest_first: bool,
@@ -185,23 +186,28 @@ impl Query {
             to_ms: self.until.unwrap_or(0),
             from_seq: self.from_seq,
             to_seq: self.to_seq,
-            limit: self.limit,
+            limit: self.limit.unwrap_or(LIMIT_DEFAULT),
             oldest_first: self.oldest_first,
             request_id: self.request.map(|id| id.as_bytes().to_vec().into()).unwrap_or_default(),
             unrestored: self.unrestored,
         };
         if let Some(format) = self.format {
-            return lines::print(session, request, format, self.detail).await;
+            return lines::print(session, request, format, self.detail, self.limit).await;
         }
         let (records, covered) = found(session, &request).await?;
+        if !records.iter().any(search::is_success) {
+            environments::warn_if_missing(session, &request.environment).await;
+        }
         if records.is_empty() && coverage::is_complete(covered.as_ref()) {
             session.out.note("no record matches all filters, including the environment");
         }
         show(session, json!({ "coverage": coverage::document(covered.as_ref()) }), &records, self.detail)?;
-        coverage::note(&session.out, covered.as_ref());
+        coverage::note_search(&session.out, covered.as_ref(), records.len(), self.limit);
         Ok(())
     }
 }
+
+const LIMIT_DEFAULT: u32 = 1_000;
 
 type Found = (Vec<v1::AuditRecord>, Option<v1::Coverage>);
 

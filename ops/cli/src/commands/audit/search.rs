@@ -31,6 +31,11 @@ pub(super) async fn each(
     }
 }
 
+/// Such a record shows that its environment has existed. Failed requests are also recorded under mistyped names.
+pub(super) fn is_success(record: &v1::AuditRecord) -> bool {
+    record.outcome == "done"
+}
+
 /// As [`each`], without the coverage.
 async fn each_record(
     session: &Session,

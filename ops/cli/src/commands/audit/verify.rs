@@ -17,7 +17,7 @@ use super::{
     verify_signed::Signed,
 };
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{Cause, Doing, Exit, Failure},
     journal::{
         Item, Origin, bundle,
         finding::{Damage, Finding, Unit},
@@ -321,7 +321,7 @@ fn conclude(session: &Session, reports: &[Report], common: Option<u64>) -> Resul
         }
         None => ("the nodes hold different journals".to_owned(), "their chains differ at the same record".to_owned()),
     };
-    Err(Failure::new(Exit::Integrity, what, why))
+    Err(Failure::new(Exit::Integrity, what, why).caused_by(Cause::DamagedJournal))
 }
 
 /// Whether all nodes have the same link after the newest record that all of them have.

@@ -53,7 +53,7 @@ fn people(out: &mut dyn Write, said: &[Said]) -> io::Result<()> {
             [none(), none(), none(), "unknown".to_owned(), "no".to_owned(), address.clone(), failure.why().to_owned()]
         }
     };
-    table::rows(out, &["NODE", "ROLE", "ZONE", "STATUS", "READY", "ADDRESS", "WHAT"], said.iter().map(row))
+    table::rows(out, &["NODE", "ROLE", "ZONE", "STATUS", "READY", "ADDRESS", "PROBLEMS"], said.iter().map(row))
 }
 
 /// What does not pass.

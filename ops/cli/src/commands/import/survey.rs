@@ -114,7 +114,7 @@ impl Outlook {
                 let [action, kind] = [prospect.action, prospect.kind].map(str::to_owned);
                 [action, prospect.path.clone(), kind, why(prospect).unwrap_or_default()]
             };
-            table::rows(out, &["WOULD", "PATH", "KIND", "WHY"], prospects.iter().map(row))
+            table::rows(out, &["ACTION", "PATH", "KIND", "REASON"], prospects.iter().map(row))
         })?;
         warn_of_empty(session, &prospects.iter().filter(|one| one.empties).map(|one| one.path.as_str()).collect::<Vec<_>>());
         let asked = prospects.len();

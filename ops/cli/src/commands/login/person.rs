@@ -14,7 +14,7 @@ use super::{
     vault_api::{Response, VaultApi, escaped},
 };
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{Cause, Doing, Exit, Failure},
     input,
     output::{time, to_stderr},
     settings::Session,
@@ -76,7 +76,9 @@ async fn with_password(session: &Session, options: &Options, user: &str) -> Resu
         (None, None) => input::ask_once("authenticator code (leave empty if you have none)")?,
     };
     let request = v1::LoginPasswordRequest { user: user.to_owned(), password: password.to_string(), code: code.to_string() };
-    Ok(client.login().password(request).await.doing(|| format!("log in as {user}"))?.into())
+    let next = "check the name, the password and the code; too many failures lock a user out temporarily";
+    let answer = client.login().password(request).await.doing(|| format!("log in as {user}"));
+    Ok(answer.map_err(|failure| failure.next_for(&Cause::LoginRefused, next))?.into())
 }
 
 async fn with_ldap(api: &VaultApi, options: &Options, mount: &str, user: &str) -> Result<Response, Failure> {

@@ -16,7 +16,7 @@ use tonic::{
 };
 
 use crate::{
-    exit::{Exit, Failure},
+    exit::{Cause, Exit, Failure},
     output::mask,
     settings::Session,
 };
@@ -70,7 +70,8 @@ impl VaultApi {
             None
         };
         let response = tokio::time::timeout(self.timeout, attempts).await.ok().flatten();
-        response.ok_or_else(|| Failure::new(Exit::Unavailable, "cannot log in", last_failure))
+        let cause = if proto_client::is_unknown_ca(&last_failure) { Cause::UnknownCa } else { Cause::ClusterUnavailable };
+        response.ok_or_else(|| Failure::new(Exit::Unavailable, "cannot log in", last_failure).caused_by(cause))
     }
 }
 

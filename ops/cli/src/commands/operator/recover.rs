@@ -130,7 +130,7 @@ fn people(out: &mut dyn Write, survivors: &[Holding]) -> io::Result<()> {
             when,
         ]
     };
-    table::rows(out, &["NODE", "EPOCH", "TERM", "ENTRY", "RECORD", "OF"], survivors.iter().map(row))?;
+    table::rows(out, &["NODE", "EPOCH", "TERM", "ENTRY", "RECORD", "TIME"], survivors.iter().map(row))?;
     for one in survivors {
         if let Some(why) = &one.came_apart {
             writeln!(out, "node {}: {why}: its data cannot be trusted", one.node)?;

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::rule;
 use crate::{
     accessor,
+    advice::environments,
     exit::{Doing, Exit, Failure},
     output::{people, table, time},
     settings::Session,
@@ -112,6 +113,7 @@ impl Question {
                 .out
                 .warn("this uses today's policies and tokens; `holdfast audit access PATH --at TIME` uses those of that time");
         }
+        environments::warn_if_missing(session, &environment).await;
         let request = v1::TestPolicyRequest {
             principal: self.principal.unwrap_or_default(),
             accessor,
@@ -169,7 +171,7 @@ fn explain(out: &mut dyn Write, judgement: &v1::Judgement) -> io::Result<()> {
         let place = format!("{} v{} #{}", considered.policy, considered.policy_version, considered.number);
         [place, considered.roles.join(","), effect, environment, path, capabilities, when, counts]
     };
-    let titles = ["RULE", "ROLE", "EFFECT", "ENVIRONMENT", "PATH", "CAPABILITIES", "WHEN", "COUNTS"];
+    let titles = ["RULE", "ROLE", "EFFECT", "ENVIRONMENT", "PATH", "CAPABILITIES", "WHEN", "APPLIES"];
     table::rows(out, &titles, judgement.considered.iter().map(row))?;
     if judgement.left_out > 0 {
         writeln!(out, "and {} more rules", judgement.left_out)?;

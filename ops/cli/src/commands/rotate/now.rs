@@ -160,7 +160,7 @@ pub(super) fn tell(session: &Session, environment: &str, answer: &v1::RotateNowR
         let waiting = answer.emergency.iter().flat_map(|emergency| &emergency.paths);
         let waiting = waiting.map(|path| [path.clone(), "waits for approval".to_owned()]);
         let refused = answer.refused.iter().map(|refused| [refused.path.clone(), format!("refused: {}", refused.why)]);
-        table::rows(out, &["PATH", "ANSWER"], taken.chain(waiting).chain(refused))
+        table::rows(out, &["PATH", "RESULT"], taken.chain(waiting).chain(refused))
     })?;
     if let Some(emergency) = &answer.emergency {
         session.out.note(&emergency::sentence(emergency));

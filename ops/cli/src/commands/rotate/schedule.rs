@@ -227,7 +227,7 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
                 offboard::owner(&schedule.owner, &schedule.owner_state),
             ]
         };
-        let titles = ["FOR", "WHEN", "WINDOW", "TIME ZONE", "STRATEGY", "CONNECTION", "VERSION", "OWNER"];
+        let titles = ["PATH", "WHEN", "WINDOW", "TIME ZONE", "STRATEGY", "CONNECTION", "VERSION", "OWNER"];
         table::rows(out, &titles, answer.schedules.iter().map(row))
     })
 }

@@ -12,6 +12,7 @@ use zeroize::Zeroizing;
 
 use super::{variable, version_document};
 use crate::{
+    advice::environments,
     commands::located,
     documents::{
         lines,
@@ -178,6 +179,13 @@ impl Get {
         }
         let (environment, paths) = one_place(session, client, &self.paths).await?;
         let results = read(client, &environment, &paths, self.version.unwrap_or(0)).await?;
+        // The items of a batch carry no cause. Documents for programs keep the error of each.
+        if matches!(format, Format::Table | Format::Raw)
+            && results.iter().all(Result::is_err)
+            && let Some(next) = environments::advice_if_missing(session, &environment).await
+        {
+            return results.into_iter().try_for_each(|result| result.map(drop)).map_err(|failure| failure.next(next));
+        }
         results.iter().flatten().for_each(|found| found.warn_if_stale(session));
         let results: Vec<_> = paths.iter().zip(results).collect();
         if format == Format::Env {
@@ -244,7 +252,7 @@ pub(crate) fn partial(verb: &str, done: usize, asked: usize, failed: Vec<Failure
         return Err(first);
     }
     let what = format!("not all secrets were {verb}: {done} of {asked} were");
-    Err(Failure::new(Exit::Partial, what, format!("{first:#}")))
+    Err(Failure::new(Exit::Partial, what, format!("{first:#}")).caused_by(first.cause().clone()))
 }
 
 fn many_document(results: &[Outcome<'_>]) -> Node {

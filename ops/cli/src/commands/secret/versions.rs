@@ -7,7 +7,7 @@ use serde_json::json;
 use super::several::{self, Manner};
 use crate::{
     commands::{confirm, located},
-    exit::{Doing, Exit, Failure},
+    exit::{Cause, Doing, Failure},
     numbers,
     settings::Session,
 };
@@ -129,10 +129,8 @@ impl Delete {
         let (environment, path) = located(session, &client, path).await?;
         let answer = client.secrets().delete(self.versions.request(&environment, &path)).await;
         let deleted = self.versions.report(session, ("delete", "deleted"), &path, answer);
-        deleted.map_err(|failure| match failure.exit {
-            Exit::NotFound => failure.next("run `holdfast ls` to see what exists; to delete a folder, add -r"),
-            _ => failure,
-        })
+        let next = "run `holdfast ls` to see what exists; to delete a folder, add -r";
+        deleted.map_err(|failure| failure.next_for(&Cause::Missing("secret".into()), next))
     }
 }
 

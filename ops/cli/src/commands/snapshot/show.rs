@@ -121,5 +121,5 @@ pub(super) fn rows(out: &mut dyn Write, entries: &[Entry]) -> io::Result<()> {
             entry.file.clone(),
         ]
     };
-    table::rows(out, &["MADE", "KIND", "EPOCH", "RECORDS", "SECRETS", "BYTES", "FILE"], entries.iter().map(row))
+    table::rows(out, &["CREATED", "KIND", "EPOCH", "RECORDS", "SECRETS", "BYTES", "FILE"], entries.iter().map(row))
 }

@@ -14,7 +14,10 @@ use crate::{
 
 /// Create a user, and print a one-time link with which they choose their own password.
 #[derive(Args)]
-#[command(after_help = "Examples:\n  holdfast user invite ana --role developer --require-totp")]
+#[command(after_help = "Examples:
+  holdfast policy put developer --allow 'development:*:read,list,create,update'
+  holdfast user invite ana --policy developer
+  holdfast user invite ana --role developer --require-totp")]
 pub(crate) struct Invite {
     /// The user name, as the audit log records it.
     name: String,
@@ -60,13 +63,19 @@ pub(crate) struct Accept {
 impl Invite {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let request = v1::CreateInvitationRequest {
-            name: self.name,
+            name: self.name.clone(),
             grants: Some(self.grants.into()),
             requires_totp: self.require_totp,
             reset_totp: false,
             ttl_ms: self.valid_for.unwrap_or(0),
         };
-        create(session, "invite", request).await
+        create(session, "invite", request).await?;
+        session.out.note(&format!(
+            "you and {} cannot approve each other's requests, because you created this login. People whom you invite can approve \
+             for each other",
+            self.name
+        ));
+        Ok(())
     }
 }
 
@@ -104,7 +113,7 @@ impl Accept {
         }
         let codes = client.invitations().accept(request).await.doing(|| "accept the invitation".to_owned())?.recovery_codes;
         session.out.show(&json!({ "name": name, "recovery_codes": codes }), |out| {
-            writeln!(out, "the password of {name} is set; log in with `holdfast login {name}`")?;
+            writeln!(out, "the password of {name} is set; log in with `holdfast login {name}`, and any --addr and --ca-file that you gave here")?;
             if !codes.is_empty() {
                 writeln!(out, "\nRecovery codes, each good for one login:")?;
             }
@@ -114,7 +123,7 @@ impl Accept {
 }
 
 async fn create(session: &Session, verb: &str, request: v1::CreateInvitationRequest) -> Result<(), Failure> {
-    let name = request.name.clone();
+    let (name, has_ca_file) = (request.name.clone(), session.authority()?.is_some());
     let created = session.client().await?.invitations().create(request).await.doing(|| format!("{verb} user {name}"))?;
     let v1::Invitation { token, url, accessor, expires_at_ms } = created;
     let document = json!({ "name": name, "token": token, "url": url, "accessor": accessor, "expires": time::utc(expires_at_ms) });
@@ -123,7 +132,13 @@ async fn create(session: &Session, verb: &str, request: v1::CreateInvitationRequ
         Format::Raw => session.out.text(link)?,
         _ => session.out.show(&document, |out| writeln!(out, "{link}"))?,
     }
-    let how = if url.is_empty() { "with `holdfast user accept` (for a link, set http.public_url)" } else { "in a browser" };
+    let how = if url.is_empty() {
+        let ca = if has_ca_file { ". Send them your CA certificate as ca.pem too" } else { "" };
+        let flag = if has_ca_file { " --ca-file ca.pem" } else { "" };
+        format!("with `holdfast user accept --addr {}{flag}`{ca} (for a link, set http.public_url)", session.addresses.join(","))
+    } else {
+        "in a browser".to_owned()
+    };
     session.out.note(&format!("send this to {name}, who can use it once until {}, {how}", time::local(expires_at_ms)));
     Ok(())
 }

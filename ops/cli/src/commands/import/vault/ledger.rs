@@ -126,7 +126,7 @@ impl<'a> Ledger<'a> {
                 let counts = [tally.new, tally.newer, tally.there, tally.left].map(|count| count.to_string());
                 std::iter::once(tally.what.clone()).chain(counts).collect::<Vec<_>>()
             };
-            table::rows(out, &["WHAT", "NEW", "NEWER", "THERE", "NOT TAKEN"], tallies.iter().map(row))
+            table::rows(out, &["KIND", "NEW", "NEWER", "EXISTING", "NOT IMPORTED"], tallies.iter().map(row))
         })
     }
 }

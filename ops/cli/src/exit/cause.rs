@@ -1,0 +1,175 @@
+//! The causes of failures, each with its advice. Advice never follows from the exit code or the command's name.
+
+use proto_client::ClientError;
+use tonic::Code;
+
+/// Why a command failed, as far as that decides what to do next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The message says all that is known.
+    Other,
+    /// No object of this kind, such as `secret`, has the name.
+    Missing(String),
+    /// An object of this kind already has the name.
+    Existing(String),
+    /// No environment has this name.
+    MissingEnvironment(String),
+    MissingPerson,
+    /// An operator has sealed this environment.
+    SealedEnvironment(String),
+    ProtectiveSeal,
+    /// The principal is suspended, or has reached its read limit.
+    Restricted,
+    /// The requester and the approver of this promotion count as one person.
+    SamePerson(String),
+    /// This promotion has too few approvals.
+    Unapproved(String),
+    /// A secret is not at the expected version.
+    SecretVersion,
+    PulledSecret,
+    PulledFolder,
+    Stale,
+    /// A token or login would have neither a policy nor a role.
+    NoPolicy,
+    InvalidToken,
+    LoginRefused,
+    UnknownCa,
+    ClusterUnavailable,
+    OlderServer,
+    ServerFault,
+    DamagedJournal,
+}
+
+pub(crate) const LIST_ENVIRONMENTS: &str = "run `holdfast env list` to see what exists";
+
+/// Kinds of objects as the server names them, each with the command that lists them. For others, the server's hint applies.
+pub(crate) const LISTS: [(&str, &str); 28] = [
+    ("secret", "ls"),
+    ("environment", "env list"),
+    ("token", "token list"),
+    ("entity", "entity list"),
+    ("group", "group list"),
+    ("certificate-role", "cert-role list"),
+    ("promotion", "promote list"),
+    ("break-glass-request", "break-glass list"),
+    ("break-glass-profile", "break-glass profile list"),
+    ("pipeline", "pipeline list"),
+    ("pipeline-run", "pipeline runs"),
+    ("store", "store list"),
+    ("route", "route list"),
+    ("lease", "lease list"),
+    ("role-for-credentials", "creds role list"),
+    ("role-for-certificates", "pki role list"),
+    ("certificate-with-serial", "pki list"),
+    ("ssh-role", "ssh role list"),
+    ("rotation-schedule-for", "rotate schedule list"),
+    ("alert", "alert list"),
+    ("sink", "alert sink list"),
+    ("silence", "detect silence list"),
+    ("canary", "detect canary list"),
+    ("measure", "protect list"),
+    ("rule-for-values", "rule list"),
+    ("audit-stream", "audit stream list"),
+    ("pdca-cycle", "pdca list"),
+    ("planned-maintenance", "maintenance list"),
+];
+
+impl Cause {
+    /// The server's words are those of `node/core/src/status/case.rs`.
+    pub(crate) fn of_call(error: &ClientError) -> Cause {
+        match (error.case.as_deref(), error.code) {
+            (Some(case), _) => Cause::of_case(case),
+            (None, Code::Unauthenticated) => Cause::InvalidToken,
+            (None, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled) => Cause::ClusterUnavailable,
+            (None, Code::Unimplemented) => Cause::OlderServer,
+            (None, Code::Internal) => Cause::ServerFault,
+            _ => Cause::Other,
+        }
+    }
+
+    pub(crate) fn of_case(case: &str) -> Cause {
+        let (word, name) = case.split_once(' ').unwrap_or((case, ""));
+        match word {
+            "missing-environment" => Cause::MissingEnvironment(name.to_owned()),
+            "missing-person" => Cause::MissingPerson,
+            "sealed-environment" => Cause::SealedEnvironment(name.to_owned()),
+            "protective-seal" => Cause::ProtectiveSeal,
+            "restricted" => Cause::Restricted,
+            "same-person" => Cause::SamePerson(name.to_owned()),
+            "unapproved" => Cause::Unapproved(name.to_owned()),
+            "secret-version" => Cause::SecretVersion,
+            "pulled-secret" => Cause::PulledSecret,
+            "pulled-folder" => Cause::PulledFolder,
+            "stale" => Cause::Stale,
+            "no-policy" => Cause::NoPolicy,
+            "unauthenticated" => Cause::InvalidToken,
+            "not-logged-in" => Cause::LoginRefused,
+            "fault" => Cause::ServerFault,
+            "unknown-ca" => Cause::UnknownCa,
+            _ => match word.split_once('-') {
+                Some(("missing", kind)) => Cause::Missing(kind.to_owned()),
+                Some(("existing", kind)) => Cause::Existing(kind.to_owned()),
+                _ => Cause::Other,
+            },
+        }
+    }
+
+    /// Whether no other flag or argument gets around it, so that a command's own advice would mislead.
+    pub(crate) fn overrides_command(&self) -> bool {
+        self.affects_every_item() || matches!(self, Cause::MissingPerson | Cause::PulledSecret | Cause::PulledFolder)
+    }
+
+    /// Whether the other items of a batch fail in the same way.
+    pub(crate) fn affects_every_item(&self) -> bool {
+        matches!(self, Cause::MissingEnvironment(_) | Cause::SealedEnvironment(_) | Cause::ProtectiveSeal | Cause::Restricted)
+    }
+
+    /// There is no wildcard arm, so that a new cause has to state its advice, or that it has none.
+    pub(crate) fn advice(&self) -> Option<String> {
+        Some(match self {
+            Cause::Other | Cause::LoginRefused => return None,
+            Cause::Missing(kind) if kind == "version" => return Cause::SecretVersion.advice(),
+            Cause::Missing(kind) | Cause::Existing(kind) => {
+                format!("run `holdfast {}` to see what exists", LISTS.iter().find(|(listed, _)| listed == kind)?.1)
+            }
+            Cause::MissingEnvironment(_) => LIST_ENVIRONMENTS.into(),
+            Cause::MissingPerson => "check the name with `holdfast user list` and `holdfast entity list`; people with single \
+                                     sign-on or LDAP are known after their first login"
+                .into(),
+            Cause::SealedEnvironment(name) => format!("ask an administrator to unseal it with `holdfast env unseal {name}`"),
+            Cause::ProtectiveSeal => "ask an administrator, who sees the cause with `holdfast protect list`".into(),
+            Cause::Restricted => {
+                "another policy does not help: ask an administrator, who sees the cause with `holdfast alert list`".into()
+            }
+            Cause::SamePerson(id) => format!(
+                "ask another approver to run `holdfast promote approve {id}`. If one person invited everyone, two of the invited \
+                 people must request and approve"
+            ),
+            Cause::Unapproved(id) => format!(
+                "ask another person to run `holdfast promote approve {id}`. If the target needs no review, an administrator can run \
+                 `holdfast env set NAME --approvals 0`"
+            ),
+            Cause::SecretVersion => "`holdfast secret history PATH` shows its versions, and who wrote them".into(),
+            Cause::PulledSecret => "change the secret in its store; `holdfast route list` shows which folders are pulled".into(),
+            Cause::PulledFolder => "create the secret in the store, or choose a path outside the route's folder".into(),
+            Cause::Stale => {
+                "`holdfast route status` shows the store's error; reads work again once the store confirms the value".into()
+            }
+            Cause::NoPolicy => "give --policy NAME. `holdfast policy list` shows the policies, and \
+                                `holdfast policy put NAME --allow 'development:*:read,list'` creates one"
+                .into(),
+            Cause::InvalidToken => "`holdfast login` gets a token; or set HOLDFAST_TOKEN, or give --token-file".into(),
+            Cause::UnknownCa => {
+                "check the address, and give the certificate of the server's CA with --ca-file or HOLDFAST_CA_FILE".into()
+            }
+            Cause::ClusterUnavailable => {
+                "`holdfast cluster health` shows which nodes answer and what is wrong; use --addr to try others".into()
+            }
+            Cause::OlderServer => "upgrade the server: its release does not have this operation".into(),
+            Cause::ServerFault => "ask an administrator to check the log of that node".into(),
+            Cause::DamagedJournal => {
+                "keep this file and the node as they are, and compare with another node or an older bundle".into()
+            }
+        })
+    }
+}
