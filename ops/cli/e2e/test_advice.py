@@ -24,7 +24,7 @@ class Advice(CommandCase):
         for line in [*lines, "get a b --reveal", "run -- true"]:
             is_write = "a.env" in line and "--dry-run" not in line
             for code, variables in [(3, {}), (3 if is_write else 4, developer)]:
-                done = self.fails(code, "next: did you mean development?", f"holdfast {line} -e dev", **variables)
+                done = self.fails(code, "next: did you mean development?", f"holdfast -e dev {line}", **variables)
                 self.assertEqual((done.stdout + done.stderr).count("environment dev does not exist"), 1, line)
         self.fails(0, "did you mean development?", "holdfast policy test read dev a")
         self.fails(3, "did you mean staging?", "holdfast promote plan --from stage --to $APP a")

@@ -43,7 +43,7 @@ pub(crate) enum Cause {
 pub(crate) const LIST_ENVIRONMENTS: &str = "run `holdfast env list` to see what exists";
 
 /// Kinds of objects as the server names them, each with the command that lists them. For others, the server's hint applies.
-pub(crate) const LISTS: [(&str, &str); 28] = [
+pub(crate) const LISTS: [(&str, &str); 26] = [
     ("secret", "ls"),
     ("environment", "env list"),
     ("token", "token list"),
@@ -54,13 +54,11 @@ pub(crate) const LISTS: [(&str, &str); 28] = [
     ("break-glass-request", "break-glass list"),
     ("break-glass-profile", "break-glass profile list"),
     ("pipeline", "pipeline list"),
-    ("pipeline-run", "pipeline runs"),
+    ("pipeline-run", "pipeline history list"),
     ("store", "store list"),
     ("route", "route list"),
     ("lease", "lease list"),
     ("role-for-credentials", "creds role list"),
-    ("role-for-certificates", "pki role list"),
-    ("certificate-with-serial", "pki list"),
     ("ssh-role", "ssh role list"),
     ("rotation-schedule-for", "rotate schedule list"),
     ("alert", "alert list"),
@@ -70,7 +68,7 @@ pub(crate) const LISTS: [(&str, &str); 28] = [
     ("measure", "protect list"),
     ("rule-for-values", "rule list"),
     ("audit-stream", "audit stream list"),
-    ("pdca-cycle", "pdca list"),
+    ("pdca-cycle", "remediation list"),
     ("planned-maintenance", "maintenance list"),
 ];
 
@@ -147,7 +145,7 @@ impl Cause {
             ),
             Cause::Unapproved(id) => format!(
                 "ask another person to run `holdfast promote approve {id}`. If the target needs no review, an administrator can run \
-                 `holdfast env set NAME --approvals 0`"
+                 `holdfast env update NAME --approvals 0`"
             ),
             Cause::SecretVersion => "`holdfast secret history PATH` shows its versions, and who wrote them".into(),
             Cause::PulledSecret => "change the secret in its store; `holdfast route list` shows which folders are pulled".into(),

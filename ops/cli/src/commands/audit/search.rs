@@ -31,9 +31,9 @@ pub(super) async fn each(
     }
 }
 
-/// Such a record shows that its environment has existed. Failed requests are also recorded under mistyped names.
+/// Such a record shows that its environment has existed. Failed requests and policy tests are also recorded under mistyped names.
 pub(super) fn is_success(record: &v1::AuditRecord) -> bool {
-    record.outcome == "done"
+    record.outcome == "done" && record.operation != "policy.test"
 }
 
 /// As [`each`], without the coverage.
