@@ -18,7 +18,7 @@ fn checked(text: &str) -> Result<&str, Failure> {
     Err(Failure::usage(
         "cannot use that argument",
         "it is a token itself, not its accessor, and would be recorded in the journal",
-        "use the accessor that `holdfast token list` or `holdfast machine secret-ids` shows; for the token in use, `holdfast token lookup`",
+        "use the accessor that `holdfast token list` or `holdfast machine secret-id list` shows; for the token in use, `holdfast whoami`",
     ))
 }
 

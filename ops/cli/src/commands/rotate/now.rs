@@ -111,7 +111,7 @@ impl Now {
             }
             if read.is_empty() {
                 return Err(Failure::new(Exit::NotFound, "there is nothing to rotate", format!("run {id} has read no secret"))
-                    .next(format!("`holdfast pipeline show {id}` lists what it did")));
+                    .next(format!("`holdfast pipeline history get {id}` lists what it did")));
             }
             places = read.into_iter().chain(places).collect::<BTreeSet<_>>().into_iter().collect();
             environment = Some(place);
@@ -174,6 +174,6 @@ fn advise(failure: Failure) -> Failure {
     let Some(path) = path.map(str::to_owned) else { return failure };
     failure.next(format!(
         "if another system issues the value, replace it there and store it with `holdfast put {path}`. To have Holdfast generate \
-         one, run `holdfast rotate schedule {path} --never` and repeat this command"
+         one, run `holdfast rotate schedule create {path} --never` and repeat this command"
     ))
 }
