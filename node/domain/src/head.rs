@@ -4,6 +4,7 @@ use crate::areas::AreaUpkeep;
 use crate::batch::Decision;
 use crate::command::{Command, Upkeep};
 use crate::decide::areas::break_glass;
+use crate::decide::concurrent_edits::{self, LastWrites};
 use crate::decide::guard::notice::Recent;
 use crate::decide::{
     Answer, Context, FOUNDER, authenticate, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
@@ -51,6 +52,7 @@ impl Ask {
 pub struct Head {
     pub(crate) state: State,
     recent: Recent,
+    last_writes: LastWrites,
 }
 
 impl Head {
@@ -59,7 +61,14 @@ impl Head {
     pub fn new(committed: State) -> Head {
         // Nobody asks for its digest, which costs each change two hashes; and each request looks for a receipt.
         let (digest, receipts) = (Digest::idle(), committed.receipts.clone().with_places());
-        Head { state: State { digest, receipts, ..committed }, recent: Recent::default() }
+        let last_writes = LastWrites::starting_at(committed.revision());
+        Head { state: State { digest, receipts, ..committed }, recent: Recent::default(), last_writes }
+    }
+
+    /// The state that its decisions would lead to. It has no digest.
+    #[must_use]
+    pub fn into_state(self) -> State {
+        self.state
     }
 
     /// The revision that the next decision rests on.
@@ -94,11 +103,13 @@ impl Head {
     pub fn decide(&mut self, now: Stamp, ask: Ask, command: Command) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
         let stamp = now.max(Stamp(self.state.stamp().0 + 1));
         let (context, command) = ask.at(stamp).of(command);
+        let (read, command) = concurrent_edits::split_condition(&self.state, command);
         let shown = context.credential.as_ref().and_then(|hash| self.state.token(hash)).cloned();
         let token = authenticate(&self.state, &context, &command).ok().cloned();
         // A refusal quotes the command, so keep what it needs; cloning costs reference counts, not payloads.
         let quoted = command.clone();
         let decided = decide_as(&self.state, &context, token.as_ref(), command).and_then(check_size);
+        let decided = decided.and_then(|decided| self.last_writes.check(read, &quoted, &decided.0).map(|()| decided));
         let (mut events, answer) = match decided.map_err(Rejection::quotable) {
             Ok((events, answer)) => (events, Ok(answer)),
             Err(rejection) => (self.refused(&context, &quoted, &rejection), Err(rejection)),
@@ -129,6 +140,7 @@ impl Head {
             events,
         };
         self.state.apply(&decision)?;
+        self.last_writes.note(&decision.events, self.state.revision());
         Ok((decision, answer))
     }
 

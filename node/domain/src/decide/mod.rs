@@ -3,6 +3,7 @@
 mod access;
 pub mod after_restore;
 pub(crate) mod areas;
+pub(crate) mod concurrent_edits;
 mod conditional;
 mod describe;
 pub(crate) mod disclosure;
