@@ -9,7 +9,7 @@ use node_core::config::{Config, HttpConfig, UiConfig, VaultConfig};
 use node_core::failover::Promoter;
 use node_doors::inside::Inside;
 use node_doors::vault::{self, Vault};
-use node_doors::{Doors, http};
+use node_doors::{Doors, edits, http};
 use node_services::api::Services;
 use node_services::api::seal::SealService;
 use node_services::connections::Doorway;
@@ -75,7 +75,7 @@ impl Serving {
         let replica = services.replica.clone();
         board.set(Some(health.clone()));
         Serving {
-            routes: features.grpc_routes(services.routes(promoter.clone())),
+            routes: edits::with_edits(features.grpc_routes(services.routes(promoter.clone())), &door, node_areas::OBJECT_CATALOG),
             door,
             features,
             health,

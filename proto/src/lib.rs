@@ -2,8 +2,9 @@
 //!
 //! # This crate never
 //! holds logic: only what the `.proto` files say, how their calls reach tonic, a `Debug` without content for messages that carry secrets,
-//! the format of the timeline header, and the sentences for warnings that responses carry as numbers.
+//! the format of the timeline header, which methods are edits, and the sentences for warnings that responses carry as numbers.
 
+pub mod edits;
 mod redacted;
 mod timeline;
 mod unary;

@@ -57,6 +57,8 @@ macro_rules! redacted {
 redacted! {
     SlackSink;
     PagerDutySink;
+    ApplyEditRequest shows method;
+    FieldUpdate shows field, action;
     PutAuditStreamRequest shows name, kind;
 }
 

@@ -13,6 +13,7 @@ mod derived_token;
 mod entities;
 mod feature;
 mod lockout;
+mod objects;
 mod offboarding;
 mod pipelines;
 mod posture;
@@ -33,6 +34,7 @@ use node_domain::ids::Stamp;
 use node_services::counted::Metric;
 use node_services::health::{Indicator, IndicatorSource};
 use node_services::request::grpc::Routes;
+pub use objects::OBJECT_CATALOG;
 pub use proofs::load_witnesses;
 
 /// Every feature.

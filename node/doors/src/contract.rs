@@ -35,6 +35,10 @@ pub(crate) fn messages() -> impl Iterator<Item = MessageDescriptor> {
     POOL.all_messages().filter(|message| message.package_name() == PACKAGE && !message.is_map_entry())
 }
 
+pub(crate) fn message(name: &str) -> Option<MessageDescriptor> {
+    POOL.get_message_by_name(&format!("{PACKAGE}.{name}"))
+}
+
 /// The method of this name: `Secrets.Get`.
 pub(crate) fn method(call: &str) -> Option<MethodDescriptor> {
     let (service, name) = call.split_once('.')?;

@@ -20,7 +20,7 @@ use node_domain::ids::TokenHash;
 use node_domain::policy::acl::AclRequest;
 use node_services::api::secrets::SecretsService;
 use node_services::connections::{Visitor, calls};
-use node_services::request::{Call, OneAddress, Oversized, ServiceContext, Shown};
+use node_services::request::{Call, Edit, OneAddress, Oversized, ServiceContext, Shown};
 use node_services::traces::TRACEPARENT;
 use parking_lot::Mutex;
 use proto::v1;
@@ -38,6 +38,7 @@ use tonic::service::Routes;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+const TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 
 /// A generated client that calls this node's own service for an [`Asker`].
 macro_rules! client {
@@ -74,6 +75,9 @@ impl Inside {
             trace: header(&TRACEPARENT),
             user_agent: header(&USER_AGENT),
             oversized: None,
+            edit: None,
+            timeout: None,
+            has_one_address: true,
             vault: None,
             last_refused: Arc::default(),
         }
@@ -94,6 +98,9 @@ pub(crate) struct Asker {
     trace: Option<HeaderValue>,
     user_agent: Option<HeaderValue>,
     oversized: Option<Oversized>,
+    edit: Option<Arc<Edit>>,
+    timeout: Option<HeaderValue>,
+    has_one_address: bool,
     /// The request to the Vault API that its calls are part of, if the token has Vault policies.
     pub(crate) vault: Option<Arc<AclRequest>>,
     /// The newest call of this caller or of a clone that a service has refused.
@@ -158,6 +165,17 @@ impl Asker {
         Asker { oversized: Some(Oversized(Box::new(rejection))), ..self }
     }
 
+    /// The same caller, who wants the effect of the call's command.
+    pub(crate) fn editing(self, edit: Arc<Edit>) -> Asker {
+        Asker { edit: Some(edit), ..self }
+    }
+
+    /// The same caller, with the time limits of the gRPC request that it passes on.
+    pub(crate) fn relaying(self, request: &Parts) -> Asker {
+        let has_one_address = request.extensions.get::<OneAddress>().is_some();
+        Asker { timeout: request.headers.get(TIMEOUT).cloned(), has_one_address, ..self }
+    }
+
     /// The name of the method that was refused last, such as `ListRoles`. Its service has recorded that.
     pub(crate) fn last_refused(&self) -> Option<String> {
         self.last_refused.lock().as_ref().and_then(|uri| uri.path().rsplit('/').next().map(str::to_owned))
@@ -185,6 +203,7 @@ impl Asker {
         let own = [
             (AUTHORIZATION, &self.token),
             (REQUEST_ID, &self.request_id),
+            (TIMEOUT, &self.timeout),
             (TRACEPARENT, &self.trace),
             (USER_AGENT, &self.user_agent),
         ];
@@ -222,7 +241,12 @@ impl Service<Request<Body>> for Asker {
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         self.add_headers(request.headers_mut());
         let extensions = request.extensions_mut();
-        extensions.insert(OneAddress);
+        if self.has_one_address {
+            extensions.insert(OneAddress);
+        }
+        if let Some(edit) = self.edit.clone() {
+            extensions.insert(edit);
+        }
         if let Some(connection) = self.connection.clone() {
             extensions.insert(connection);
         }

@@ -9,6 +9,7 @@
 #![allow(rustdoc::private_intra_doc_links, reason = "its comments are for those who read the code")]
 
 mod contract;
+pub mod edits;
 pub mod http;
 pub mod inside;
 pub mod limits;

@@ -85,6 +85,8 @@ pub fn bytes_max(field: &FieldDescriptor) -> usize {
         ("Value" | "Fields" | "PlainText" | "SealedText" | "SignedText", _) | (_, "associated_data" | "backup" | "context") => {
             RECEIVE_BYTES_MAX
         }
+        ("ApplyEditRequest", "payload") => RECEIVE_BYTES_MAX,
+        ("FieldUpdate", "values") => 256 << 10,
         (_, "bundle") => SETTINGS.bytes,
         (_, "ca_pem" | "contents" | "jwks" | "jwt" | "private_key" | "report" | "request" | "seal_file") => 256 << 10,
         _ => SSH_TEXT_BYTES_MAX,

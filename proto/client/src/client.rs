@@ -44,6 +44,7 @@ pub struct Client {
     attempt_timeout: Duration,
     request_id: Option<Uuid>,
     on_warning: Option<WarningHandler>,
+    pub(crate) edit_observer: Option<Arc<dyn crate::EditObserver>>,
 }
 
 type WarningHandler = Arc<dyn Fn(&str) + Send + Sync>;
@@ -104,6 +105,7 @@ impl Client {
             attempt_timeout: Duration::ZERO,
             request_id: None,
             on_warning: None,
+            edit_observer: None,
         })
     }
 

@@ -26,6 +26,7 @@
 mod client;
 mod config;
 mod connecting;
+mod edits;
 mod error;
 mod names;
 mod node_choice;
@@ -43,6 +44,7 @@ pub use proto::{Timeline, v1};
 pub use crate::{
     client::{Client, Credentials, Service},
     config::{ClientConfig, ConfigError, Identity, Token},
+    edits::EditObserver,
     error::ClientError,
     services::*,
     streams::{Answers, ReadStream},

@@ -3,6 +3,7 @@
 mod access_inventory;
 mod audit_streams;
 mod break_glass;
+mod edits;
 mod entities;
 mod failover;
 mod identity;
@@ -23,6 +24,7 @@ mod transit;
 pub use access_inventory::AccessInventory;
 pub use audit_streams::{AuditRetention, AuditStreams, SnapshotNames};
 pub use break_glass::{Approvals, BreakGlass};
+pub use edits::Edits;
 pub use entities::{Entities, Groups};
 pub use failover::{Branches, Failover};
 pub use identity::{CertRoles, Invitations, Issuers, Login, Machines, Users, Wrapping};

@@ -3,11 +3,15 @@
 //! `holders` lists every identity as the token that it has or would get. `reach` puts that token to the evaluator that decides real
 //! requests, so no rule of authorization is repeated here. For the past, `selection` picks the records that change access, `replay` folds
 //! them into an empty state, and `timeline` notes when each entry began and ended. Posture and approvals use `holders` and `rules`.
+//! For the report of an edit, `changes` compares the holders of two states.
 
+pub(crate) mod changes;
 pub(crate) mod holders;
 mod metrics;
+mod permissions;
 mod query;
 mod reach;
+mod remaining;
 mod replay;
 mod routes;
 pub(crate) mod rules;

@@ -17,7 +17,7 @@ mod retention;
 mod service;
 mod snapshot_names;
 mod syslog;
-mod target;
+pub(crate) mod target;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use monitor::Monitor;

@@ -73,3 +73,14 @@ impl Target {
         Ok(())
     }
 }
+
+/// The request that writes a stream as it is, with its credentials. It has no address if the target cannot be decrypted.
+pub(crate) fn request_of(services: &ServiceContext, stream: &Stream) -> v1::PutAuditStreamRequest {
+    let (kind, description) = (stream.destination.kind.word().to_owned(), stream.description.clone());
+    let request = v1::PutAuditStreamRequest { name: stream.name.to_string(), kind, description, ..Default::default() };
+    let Ok(Target { address, credential, ca_pem, client_certificate, private_key }) = Target::open(services, stream) else {
+        return request;
+    };
+    let [address, credential, private_key] = [address, credential, private_key].map(|text| text.to_string());
+    v1::PutAuditStreamRequest { address, credential, ca_pem, client_certificate, private_key, ..request }
+}

@@ -3,7 +3,7 @@
 mod health;
 mod inbox;
 mod metrics;
-mod profiles;
+pub(crate) mod profiles;
 mod report;
 mod requests;
 mod service;

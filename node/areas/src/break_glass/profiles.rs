@@ -130,7 +130,7 @@ fn show_named(done: &Done, name: &str) -> Result<v1::BreakGlassProfile, Rejectio
     profile.map(|profile| show(state, profile)).ok_or_else(|| Rejection::not_found("break-glass profile", name))
 }
 
-fn show(state: &State, profile: &Profile) -> v1::BreakGlassProfile {
+pub(crate) fn show(state: &State, profile: &Profile) -> v1::BreakGlassProfile {
     let approver = |known: &Approver| v1::BreakGlassApprover { name: known.name.to_string(), ssh_keys: known.ssh_keys.clone() };
     let shown = v1::BreakGlassProfile {
         name: profile.name.to_string(),

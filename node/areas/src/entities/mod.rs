@@ -5,7 +5,7 @@ mod group_service;
 mod metrics;
 mod names;
 mod requests;
-mod views;
+pub(crate) mod views;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use entity_service::EntitiesService;

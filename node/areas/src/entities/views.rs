@@ -9,7 +9,7 @@ use proto::v1;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
-pub(super) struct Views<'a> {
+pub(crate) struct Views<'a> {
     state: &'a State,
     known: &'a Entities,
     /// The paths of auth mounts, by accessor.
@@ -17,12 +17,12 @@ pub(super) struct Views<'a> {
 }
 
 impl Views<'_> {
-    pub(super) fn of(state: &State) -> Views<'_> {
+    pub(crate) fn of(state: &State) -> Views<'_> {
         let mounts = state.auth_mounts().into_iter().map(|mount| (mount.accessor(), mount.path)).collect();
         Views { state, known: &state.areas().entities, mounts }
     }
 
-    pub(super) fn entity(&self, entry: &Entry) -> Option<v1::Entity> {
+    pub(crate) fn entity(&self, entry: &Entry) -> Option<v1::Entity> {
         let entity = entry.entity()?;
         let logins = || self.known.aliases_of(entry.id).flat_map(|(_, alias)| &alias.principals);
         Some(v1::Entity {
@@ -43,7 +43,7 @@ impl Views<'_> {
         })
     }
 
-    pub(super) fn group(&self, entry: &Entry) -> Option<v1::Group> {
+    pub(crate) fn group(&self, entry: &Entry) -> Option<v1::Group> {
         Some(v1::Group { members: self.names(entry.group()?.entities.iter().copied()), ..self.group_summary(entry)? })
     }
 

@@ -112,7 +112,7 @@ fn bound_claims(message: &v1::PutPipelineRequest, provider: Provider) -> Result<
     Ok(claims)
 }
 
-fn show(state: &State, pipeline: &Pipeline) -> v1::Pipeline {
+pub(crate) fn show(state: &State, pipeline: &Pipeline) -> v1::Pipeline {
     let (owner, owner_state) = state.owner_of(&ItemId::global(ItemKind::Pipeline, &pipeline.name));
     let (jwks, jwks_url) = match pipeline.keys.clone() {
         IssuerKeys::Inline(json) => (json, String::new()),

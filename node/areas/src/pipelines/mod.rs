@@ -1,7 +1,7 @@
 //! CI pipelines and their runs. The rules are in `node-domain`.
 
 mod begin;
-mod definitions;
+pub(crate) mod definitions;
 mod metrics;
 mod runs;
 mod service;

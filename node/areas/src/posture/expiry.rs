@@ -39,7 +39,7 @@ impl ExpiryService {
     }
 }
 
-fn settings(state: &State) -> v1::ExpirySettings {
+pub(crate) fn settings(state: &State) -> v1::ExpirySettings {
     let expiry = state.areas().posture.expiry();
     let periods = |kind: SecretType| v1::ExpiryPeriods {
         r#type: kind.word().to_owned(),

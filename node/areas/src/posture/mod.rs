@@ -2,12 +2,12 @@
 
 mod access_review;
 mod counts;
-mod expiry;
+pub(crate) mod expiry;
 mod expiry_task;
 mod findings;
 mod maintenance;
 mod metrics;
-mod pdca;
+pub(crate) mod pdca;
 mod report;
 mod service;
 mod timing;

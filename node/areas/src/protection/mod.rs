@@ -5,7 +5,7 @@ mod health;
 mod measures;
 mod metrics;
 mod replay;
-mod rules;
+pub(crate) mod rules;
 mod service;
 mod tasks;
 

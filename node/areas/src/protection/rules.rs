@@ -138,7 +138,7 @@ fn parse_place(message: &v1::CanaryRequest) -> Result<(EnvironmentName, SecretPa
     Ok((convert::environment(&message.environment)?, convert::path(&message.path)?))
 }
 
-fn show_rule(rule: &Rule) -> v1::DetectionRule {
+pub(crate) fn show_rule(rule: &Rule) -> v1::DetectionRule {
     let defaults = rule.kind.defaults();
     v1::DetectionRule {
         name: rule.kind.word().to_owned(),

@@ -2,7 +2,7 @@
 //!
 //! The key formats are in `node_services::ssh`, because the Vault API uses them too.
 
-mod handlers;
+pub(crate) mod handlers;
 mod metrics;
 mod tasks;
 

@@ -1,7 +1,7 @@
 //! External secret stores and their routes. The rules are in `node-domain`, and the clients in `node-adapters`.
 
 mod client;
-mod handlers;
+pub(crate) mod handlers;
 mod health;
 mod metrics;
 mod names;

@@ -103,6 +103,11 @@ impl Conduit {
         }
     }
 
+    /// Whether this node leads, and has applied all that was committed. It writes no record.
+    pub fn leader_is_current(&self) -> impl Future<Output = bool> + Send {
+        async move { self.replica.read_barrier().await.is_ok() }
+    }
+
     /// Waits until this node has heard from its cluster again, and has applied all that it then knew of. It writes no record.
     pub async fn caught_up(&self) {
         let (mut since, mut term) = (Instant::now(), self.replica.status().term);

@@ -1,7 +1,7 @@
 //! Plain HTTP on the port for clients: the REST API, health, and problems in words for what nobody serves.
 
 pub(crate) mod body;
-mod rest;
+pub(crate) mod rest;
 
 #[doc(hidden)]
 pub use rest::fuzzing as rest_fuzzing;

@@ -53,14 +53,23 @@ pub fn scan(path: &str, message: &[u8]) -> Option<(bool, Vec<u8>)> {
     SCHEMAS.get(path).map(|schema| (schema.check(message).is_ok(), schema.names_only(message)))
 }
 
+/// If a message exceeds a limit of the method at `path`: its refusal, and the message reduced to its names.
+pub(crate) fn reduce(path: &str, message: &[u8]) -> Option<(Rejection, Vec<u8>)> {
+    let schema = SCHEMAS.get(path)?;
+    let excess = schema.check(message).err()?;
+    Some((Rejection::invalid(format!("the request is too large: {excess}")), schema.names_only(message)))
+}
+
 async fn checked(request: Request<Body>) -> Result<Request<Body>, Status> {
-    let Some(schema) = SCHEMAS.get(request.uri().path()) else { return Ok(request) };
+    if !SCHEMAS.contains_key(request.uri().path()) {
+        return Ok(request);
+    }
     let (mut parts, body) = request.into_parts();
     let mut frame = first_message(body).await?;
     let message = frame.get(PREFIX_BYTES..).unwrap_or_default();
-    if let Err(excess) = schema.check(message) {
-        frame = framed(&schema.names_only(message));
-        parts.extensions.insert(Oversized(Box::new(Rejection::invalid(format!("the request is too large: {excess}")))));
+    if let Some((rejection, names)) = reduce(parts.uri.path(), message) {
+        frame = framed(&names);
+        parts.extensions.insert(Oversized(Box::new(rejection)));
     }
     if let Some(oversized) = parts.extensions.get::<Oversized>()
         && UNRECORDED.contains(&parts.uri.path())
@@ -98,6 +107,6 @@ fn framed(message: &[u8]) -> Bytes {
     [&[0][..], &length.to_be_bytes(), message].concat().into()
 }
 
-fn refusal(Oversized(rejection): Oversized) -> Status {
+pub(crate) fn refusal(Oversized(rejection): Oversized) -> Status {
     Refused::Rejected(rejection).into()
 }

@@ -2,7 +2,7 @@
 
 mod allowed_roles;
 mod making;
-mod shown;
+pub(crate) mod shown;
 
 use crate::api::audit::coverage::Reach;
 use crate::api::convert;

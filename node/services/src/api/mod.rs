@@ -16,6 +16,7 @@ pub(crate) mod keys;
 pub(crate) mod leases;
 pub mod leavers;
 pub(crate) mod listing;
+pub mod objects;
 pub mod people;
 pub mod pki;
 pub(crate) mod policies;

@@ -159,7 +159,7 @@ fn show_policy(state: &State, name: &str) -> Reply<v1::Policy> {
     Ok(with_text(state, policy.for_display()))
 }
 
-fn with_text(state: &State, policy: &Policy) -> v1::Policy {
+pub(crate) fn with_text(state: &State, policy: &Policy) -> v1::Policy {
     let vault_text = state.areas().acl.get(policy.name.as_str()).map(|written| written.text.clone()).unwrap_or_default();
     v1::Policy { vault_text, ..policy_rules::show_policy(policy) }
 }

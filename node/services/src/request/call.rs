@@ -29,6 +29,8 @@ pub struct Call<T> {
     pub(crate) oversized: Option<Oversized>,
     /// The request to the Vault API that it is part of. Only this process can set it.
     pub(crate) vault: Option<Arc<AclRequest>>,
+    /// Set when the effect of its command is wanted.
+    pub(crate) edit: Option<Arc<super::Edit>>,
     /// What the handler has to say besides its answer.
     pub warnings: Warnings,
 }
@@ -59,6 +61,7 @@ impl<T> Call<T> {
             shown,
             oversized: None,
             vault: None,
+            edit: None,
             warnings: Warnings::default(),
         }
     }

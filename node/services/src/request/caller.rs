@@ -61,6 +61,8 @@ pub struct Caller {
     pub(crate) is_early: bool,
     /// The request to the Vault API that the call is part of.
     pub(crate) vault: Option<Arc<AclRequest>>,
+    /// Set when the effect of its command is wanted.
+    pub(crate) edit: Option<Arc<super::Edit>>,
     pub(crate) warnings: Warnings,
 }
 
@@ -73,6 +75,7 @@ impl Caller {
         caller.ask.fingerprint = uuid::Uuid::new_v4().as_u64_pair().0 | 1;
         caller.deadline = Instant::now() + DEADLINE_DEFAULT;
         caller.shown.is_known = false;
+        caller.edit = None;
         caller
     }
 
@@ -205,6 +208,7 @@ mod tests {
             throttled: None,
             is_early: false,
             vault: None,
+            edit: None,
             warnings: Warnings::default(),
         }
     }

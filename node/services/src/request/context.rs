@@ -119,20 +119,15 @@ impl ServiceContext {
     }
 
     fn take_in<T>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
-        let Call { message, headers, address, certificates, has_one_address, shown, oversized, vault, warnings } = call;
-        (
-            self.caller_of(
-                Call { message: (), headers, address, certificates, has_one_address, shown, oversized, vault, warnings },
-                operation,
-            ),
-            message,
-        )
+        let Call { message, headers, address, certificates, has_one_address, shown, oversized, vault, edit, warnings } = call;
+        let rest = Call { message: (), headers, address, certificates, has_one_address, shown, oversized, vault, edit, warnings };
+        (self.caller_of(rest, operation), message)
     }
 
     /// Who makes a call, and how long he waits.
     fn caller_of(&self, call: Call<()>, operation: Operation) -> Caller {
         let shown = self.shown(&call);
-        let Call { headers, address, has_one_address, oversized, vault, warnings, .. } = call;
+        let Call { headers, address, has_one_address, oversized, vault, edit, warnings, .. } = call;
         let asked_id =
             headers.get("x-request-id").map(|value| value.to_str().ok().and_then(|text| uuid::Uuid::try_parse(text).ok()));
         let flaw = matches!(asked_id, Some(None)).then(|| Rejection::invalid("x-request-id must be a UUID"));
@@ -149,6 +144,7 @@ impl ServiceContext {
             patience,
             traced,
             vault,
+            edit,
             warnings,
             ..self.caller(shown, (address, calling_program(&headers)), id, operation)
         }
@@ -182,6 +178,7 @@ impl ServiceContext {
             throttled: None,
             is_early,
             vault: None,
+            edit: None,
             warnings: Warnings::default(),
         }
     }
@@ -305,7 +302,10 @@ impl ServiceContext {
             malformed(operation, (asked.environment(), &subject), rejection)
         };
         let command = match (&caller.flaw, command) {
-            (None, Ok(command)) => command,
+            (None, Ok(command)) => match caller.edit.as_ref().filter(|_| caller.throttled.is_none()) {
+                Some(edit) => return self.decide_edit(edit, caller, asked, command).await,
+                None => command,
+            },
             // A login has no token, so as a malformed request it would be refused for that instead.
             (Some(flaw), Ok(Command::Login(_))) => {
                 Command::Login(Box::new(LoginCommand::Flawed { operation, subject: String::new(), rejection: flaw.clone() }))

@@ -59,6 +59,7 @@ impl<T> From<Request<T>> for Call<T> {
             shown,
             oversized,
             vault,
+            edit: extensions.remove(),
             warnings: Warnings::default(),
         }
     }

@@ -64,7 +64,9 @@ async fn rest_routes(caller: &Caller) -> Vec<RestRoute> {
             routes.push(RestRoute { verb: verb.to_uppercase(), path, method: method.clone(), members });
         }
     }
-    assert_eq!(routes.len(), methods.len(), "every method has one route");
+    // In REST, it is the query parameters of each edit.
+    let routed = methods.iter().filter(|method| name_of(method) != "Edits.Apply");
+    assert_eq!(routes.len(), routed.count(), "every method has one route");
     routes
 }
 

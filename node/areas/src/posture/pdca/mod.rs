@@ -3,6 +3,6 @@
 mod handlers;
 mod steps;
 mod tasks;
-mod views;
+pub(crate) mod views;
 
 pub(super) use tasks::{run_schedule, save_snapshots};

@@ -42,7 +42,7 @@ pub(super) fn summary(cycle: &Cycle) -> v1::PdcaCycle {
     }
 }
 
-pub(super) fn settings(state: &State) -> v1::PdcaSettings {
+pub(crate) fn settings(state: &State) -> v1::PdcaSettings {
     let (known, settings) = (&state.areas().posture, state.areas().posture.pdca());
     let rule = |(action, cycle): (&Action, &u64)| v1::PdcaStandingRule { action: action.word().to_owned(), cycle: *cycle };
     v1::PdcaSettings {

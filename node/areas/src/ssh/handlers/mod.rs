@@ -4,7 +4,7 @@
 
 mod authorities;
 mod passwords;
-mod roles;
+pub(crate) mod roles;
 mod signing;
 
 use node_domain::areas::AreaCommand;

@@ -98,7 +98,7 @@ fn options(options: Option<v1::SshOptions>) -> OptionTerms {
     OptionTerms { usual, allowed }
 }
 
-fn shown(environment: &EnvironmentName, name: &SecretPath, role: &SshRole) -> v1::SshRole {
+pub(crate) fn shown(environment: &EnvironmentName, name: &SecretPath, role: &SshRole) -> v1::SshRole {
     let texts = |networks: &[ipnet::IpNet]| networks.iter().map(ToString::to_string).collect();
     let options = |terms: &OptionTerms| Some(v1::SshOptions { usual: terms.usual.clone(), allowed: terms.allowed.clone() });
     let gives = match &role.gives {

@@ -3,7 +3,7 @@
 mod copies;
 mod plan;
 mod routes;
-mod show;
+pub(crate) mod show;
 mod status;
 mod stores;
 

@@ -16,7 +16,7 @@ fn text(optional: Option<&impl ToString>) -> String {
     optional.map(ToString::to_string).unwrap_or_default()
 }
 
-pub(super) fn store(state: &State, environment: &EnvironmentName, home: &Home, store: &Store) -> v1::Store {
+pub(crate) fn store(state: &State, environment: &EnvironmentName, home: &Home, store: &Store) -> v1::Store {
     let (owner, owner_state) = state.owner_of(&ItemId::within(ItemKind::Store, environment, &store.name));
     let mut options = store.options.clone();
     v1::Store {
@@ -39,7 +39,7 @@ pub(super) fn store(state: &State, environment: &EnvironmentName, home: &Home, s
     }
 }
 
-pub(super) fn route(state: &State, environment: &EnvironmentName, route: &Route, index: u64) -> v1::Route {
+pub(crate) fn route(state: &State, environment: &EnvironmentName, route: &Route, index: u64) -> v1::Route {
     let (owner, owner_state) = state.owner_of(&ItemId::within(ItemKind::Route, environment, &route.name));
     let state = match (route.status.is_paused, route.status.is_removing) {
         (true, _) => "paused",

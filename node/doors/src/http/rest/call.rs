@@ -22,22 +22,26 @@ const HEAD_BYTES: usize = 5;
 const READ: &str = "holdfast.v1.Secrets.Get";
 
 /// A call of the contract, and where the services find it.
-pub(super) struct Call {
-    pub(super) method: MethodDescriptor,
+pub(crate) struct Call {
+    pub(crate) method: MethodDescriptor,
     path: PathAndQuery,
 }
 
 /// A response, and the warnings in its metadata.
-pub(super) type Answered = (DynamicMessage, Vec<String>);
+pub(crate) type Answered = (DynamicMessage, Vec<String>);
 
 impl Call {
-    pub(super) fn new(method: MethodDescriptor) -> Call {
+    pub(crate) fn new(method: MethodDescriptor) -> Call {
         let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
         Call { path: path.try_into().expect("names of the contract make a path"), method }
     }
 
+    pub(crate) fn path(&self) -> &str {
+        self.path.path()
+    }
+
     /// Calls a method with one answer. It has no use for the streams that a client makes of both: they cost more than the rest of this way.
-    pub(super) async fn ask(&self, mut asker: Asker, message: DynamicMessage) -> Result<Answered, Status> {
+    pub(crate) async fn ask(&self, mut asker: Asker, message: DynamicMessage) -> Result<Answered, Status> {
         if self.method.full_name() == READ {
             return Ok((self.read(asker, &message).await?, Vec::new()));
         }

@@ -2,7 +2,8 @@
 //!
 //! A change can only expect one version. So the node picks the version that it knows, if the header allows it, and the leader compares as usual.
 
-use super::call::{Answered, Call};
+use super::call::Call;
+use super::edit::{self, Reported};
 use super::warnings::subject;
 use crate::http::body::Refused;
 use crate::inside::Asker;
@@ -51,7 +52,13 @@ impl IfMatch {
     ///
     /// # Errors
     /// The refusal of the change.
-    pub(super) async fn send(&self, call: &'static Call, asker: Asker, mut message: DynamicMessage) -> Result<Answered, Status> {
+    pub(super) async fn send(
+        &self,
+        call: &'static Call,
+        asker: Asker,
+        mut message: DynamicMessage,
+        options: Option<proto::v1::EditOptions>,
+    ) -> Result<Reported, Status> {
         let environment =
             message.get_field_by_name("environment").and_then(|name| name.as_str().map(str::to_owned)).unwrap_or_default();
         let path = subject(message.get_field_by_name("policy").as_deref().and_then(Value::as_message).unwrap_or(&message));
@@ -66,7 +73,7 @@ impl IfMatch {
             if let Some(expectation) = message.get_field_by_name_mut("expect").and_then(Value::as_message_mut) {
                 expectation.set_field_by_name("version", Value::U64(version.unwrap_or(NO_VERSION)));
             }
-            match call.ask(asker.clone(), message.clone()).await {
+            match edit::ask(call, asker.clone(), message.clone(), options.clone()).await {
                 Err(status) if status.metadata().get(REASON).is_some_and(|reason| reason == "conflict") => {
                     // This node has applied the record of the refusal, so it is up to date now.
                     if matching().is_none() {

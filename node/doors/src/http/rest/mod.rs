@@ -1,16 +1,17 @@
 //! The REST API, `/api/v1`: every operation of the contract, made from its description and one [`table`].
 
-mod call;
+pub(crate) mod call;
+mod edit;
 mod form;
 pub mod fuzzing;
 mod if_match;
 mod openapi;
 mod parts;
-mod reading;
+pub(crate) mod reading;
 mod stream;
 mod table;
 mod versions;
-mod warnings;
+pub(crate) mod warnings;
 mod writing;
 
 use super::body::{self, ANSWER_BYTES_USUAL, Refused};
@@ -127,13 +128,14 @@ async fn answer(
         return Ok(stream::answer(call.open(asker, message).await?, Framing::wanted(&parts.headers)));
     }
     let written = (operation.method != Method::GET).then(|| warnings::subject(&message));
+    let options = edit::options(operation.call, parts.uri.query().unwrap_or_default())?;
     let answer = match &condition {
-        versions::Condition::OfChangeAmong(wanted) => wanted.send(call, asker, message).await,
-        _ => call.ask(asker, message).await,
+        versions::Condition::OfChangeAmong(wanted) => wanted.send(call, asker, message, options).await,
+        _ => edit::ask(call, asker, message, options).await,
     };
-    let (mut answer, in_metadata) = answer.map_err(|status| condition.refused(status))?;
+    let ((mut answer, in_metadata), report) = answer.map_err(|status| condition.refused(status))?;
     let all = written.map(|subject| [in_metadata, warnings::in_fields(&answer, &subject)].concat());
-    let response = json(&mut answer, all.unwrap_or_default());
+    let response = json(&mut answer, all.unwrap_or_default(), report);
     Ok(condition.answer(&answer, response))
 }
 
@@ -147,9 +149,12 @@ fn body_limits(operation: &Operation) -> &'static JsonLimits {
     }
 }
 
-fn json(message: &mut DynamicMessage, warnings: Vec<String>) -> Response {
+fn json(message: &mut DynamicMessage, warnings: Vec<String>, report: Option<Vec<u8>>) -> Response {
     let mut text = Vec::with_capacity(ANSWER_BYTES_USUAL);
     warnings::write(message, warnings, &mut text);
+    if let Some(report) = report {
+        writing::add_member("edit", &report, &mut text);
+    }
     text.push(b'\n');
     let mut answer = Response::new(text.into());
     answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -200,7 +205,9 @@ async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut
     if query.split('&').nth(limits::ITEMS_MAX).is_some() {
         return Err(Refused::invalid(format!("the request is too large: it has more than {} parameters", limits::ITEMS_MAX)));
     }
-    for (name, text) in url::form_urlencoded::parse(query.as_bytes()) {
+    for (name, text) in
+        url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| !edit::is_parameter(operation.call, name))
+    {
         let is_single = message.descriptor().fields().any(|field| form::name(&field) == name && !field.is_list());
         if operation.body != Body::None {
             return Err(Refused::invalid(format!("{name:?} must be sent in the request body")));

@@ -125,7 +125,7 @@ fn parameters(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
         let style = if field.is_map() { "deepObject" } else { "form" };
         json!({ "name": form::name(&field), "in": "query", "style": style, "explode": true, "schema": of(&field) })
     });
-    of_path.chain(behind).chain(headers(operation, input)).collect()
+    of_path.chain(behind).chain(super::edit::described(operation.call)).chain(headers(operation, input)).collect()
 }
 
 /// The pattern of `If-Match`: `*`, or a list of versions and entity tags.

@@ -20,7 +20,7 @@ type Read<T> = Result<T, String>;
 ///
 /// # Errors
 /// What is wrong with it, for people.
-pub(super) fn document(text: &str, into: &mut DynamicMessage) -> Read<()> {
+pub(crate) fn document(text: &str, into: &mut DynamicMessage) -> Read<()> {
     if let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(text) {
         return Err(format!("the body is not valid JSON: {error}"));
     }

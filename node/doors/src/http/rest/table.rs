@@ -40,7 +40,8 @@ impl Operation {
 
 /// Calls that REST has no address for, each with what does the same.
 #[cfg(test)]
-const WITHOUT_ADDRESS: [(&str, &str); 1] = [("Secrets.GetStream", "many requests over one connection of HTTP/2")];
+const WITHOUT_ADDRESS: [(&str, &str); 2] =
+    [("Edits.Apply", "query parameters of each edit"), ("Secrets.GetStream", "many requests over one connection of HTTP/2")];
 
 const fn get(path: &'static str, call: &'static str) -> Operation {
     Operation { method: Method::GET, path, call, body: Body::None }
@@ -147,6 +148,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     post("/users/{name}/enable", "Users.Enable"),
     post("/users/{name}/unlock", "Users.Unlock"),
     get("/lockout", "Lockout.Get"),
+    patch("/objects/{kind}", "Edits.Update"),
     put("/lockout", "Lockout.Set"),
     put("/users/{name}/password", "Users.SetPassword"),
     put_field("/users/{name}/grants", "Users.SetGrants", "grants"),

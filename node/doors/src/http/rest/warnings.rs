@@ -22,7 +22,7 @@ pub(super) fn subject(request: &DynamicMessage) -> String {
 }
 
 /// The warnings that a response has in other fields than `warnings`.
-pub(super) fn in_fields(response: &DynamicMessage, subject: &str) -> Vec<String> {
+pub(crate) fn in_fields(response: &DynamicMessage, subject: &str) -> Vec<String> {
     fn typed<T: prost::Message + Default>(response: &DynamicMessage) -> T {
         response.transcode_to().unwrap_or_default()
     }
@@ -55,8 +55,7 @@ pub(super) fn write(response: &mut DynamicMessage, mut warnings: Vec<String>, ou
         own.extend(warnings.drain(..).map(Value::String));
     }
     writing::message(response, out);
-    if !warnings.is_empty() && out.pop_if(|last| *last == b'}').is_some() {
-        let comma = if out.ends_with(b"{") { "" } else { "," };
-        out.extend(format!("{comma}\"{MEMBER}\":{}}}", serde_json::Value::from(warnings)).into_bytes());
+    if !warnings.is_empty() {
+        writing::add_member(MEMBER, serde_json::Value::from(warnings).to_string().as_bytes(), out);
     }
 }

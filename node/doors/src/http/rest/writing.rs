@@ -69,6 +69,14 @@ pub(super) fn message(message: &DynamicMessage, out: &mut Vec<u8>) {
     }
 }
 
+/// Adds a member to the object that `out` ends with.
+pub(super) fn add_member(name: &str, json: &[u8], out: &mut Vec<u8>) {
+    if out.pop_if(|last| *last == b'}').is_some() {
+        let comma = if out.ends_with(b"{") { "" } else { "," };
+        out.extend([format!("{comma}\"{name}\":").as_bytes(), json, b"}"].concat());
+    }
+}
+
 /// Writes anything that JSON has a form for.
 fn json(value: impl Serialize, out: &mut Vec<u8>) {
     serde_json::to_writer(out, &value).expect("text and numbers are JSON, and a vector takes every byte");

@@ -6,7 +6,7 @@ mod kept_claims;
 mod login;
 mod machines;
 mod opening;
-mod roles;
+pub(crate) mod roles;
 mod users;
 mod wrapping;
 

@@ -19,7 +19,7 @@ pub(crate) struct CertRolesService(pub(crate) Arc<ServiceContext>);
 /// The service of issuers, behind the door.
 pub(crate) struct IssuersService(pub(crate) Arc<ServiceContext>);
 
-fn show_role(role: &CertRole) -> v1::CertRole {
+pub(crate) fn show_role(role: &CertRole) -> v1::CertRole {
     v1::CertRole {
         name: role.name.to_string(),
         san_globs: role.names().map(ToString::to_string).collect(),
@@ -30,7 +30,7 @@ fn show_role(role: &CertRole) -> v1::CertRole {
     }
 }
 
-fn show_issuer(issuer: &Issuer, identity: &IdentityState) -> v1::Issuer {
+pub(crate) fn show_issuer(issuer: &Issuer, identity: &IdentityState) -> v1::Issuer {
     let keys = match &issuer.keys {
         IssuerKeys::Inline(json) => v1::issuer::Keys::Jwks(json.clone()),
         IssuerKeys::Url(url) => v1::issuer::Keys::JwksUrl(url.clone()),

@@ -4,7 +4,7 @@ use node_domain::areas::leases::{CredsRole, Lease, Phase};
 use node_domain::ids::EnvironmentName;
 use proto::v1;
 
-pub(super) fn role(environment: &EnvironmentName, role: &CredsRole) -> v1::CredentialRole {
+pub(crate) fn role(environment: &EnvironmentName, role: &CredsRole) -> v1::CredentialRole {
     v1::CredentialRole {
         environment: environment.to_string(),
         name: role.name.to_string(),

@@ -4,7 +4,7 @@ mod bench;
 mod issuing;
 mod own;
 mod published;
-mod roles;
+pub(crate) mod roles;
 mod show;
 mod wishes;
 

@@ -44,7 +44,7 @@ pub(super) fn parse(message: &v1::PkiRole) -> Result<PkiRole, Rejection> {
     })
 }
 
-pub(super) fn show((environment, authority): &Place, role: &PkiRole, index: u64) -> v1::PkiRole {
+pub(crate) fn show((environment, authority): &Place, role: &PkiRole, index: u64) -> v1::PkiRole {
     let ((key_usages, purposes), names) = (role.usages.words(), role.names.clone());
     v1::PkiRole {
         environment: environment.to_string(),

@@ -288,7 +288,7 @@ fn parse(message: &v1::Connection) -> Result<(EnvironmentName, Connection), Reje
     Ok((EnvironmentName::parse(&message.environment)?, connection))
 }
 
-fn show(state: &State, environment: &EnvironmentName, connection: &Connection) -> v1::Connection {
+pub(crate) fn show(state: &State, environment: &EnvironmentName, connection: &Connection) -> v1::Connection {
     let (owner, owner_state) = state.owner_of(&ItemId::within(ItemKind::Connection, environment, &connection.name));
     let (tls_off, ca_pem) = match &connection.tls {
         SystemTls::Off => (true, String::new()),

@@ -1,9 +1,9 @@
 //! The services of secrets that change by themselves.
 
-mod connections;
+pub(crate) mod connections;
 pub(crate) mod copies;
 mod emergencies;
-mod schedules;
+pub(crate) mod schedules;
 mod statuses;
 pub(crate) mod warnings;
 

@@ -91,7 +91,7 @@ impl SchedulesService {
     }
 }
 
-fn target(path: &str, folder: &str, kind: &str) -> Result<Target, Rejection> {
+pub(crate) fn target(path: &str, folder: &str, kind: &str) -> Result<Target, Rejection> {
     match (path, folder, kind) {
         (path, "", "") if !path.is_empty() => Ok(Target::Secret(convert::path(path)?)),
         ("", folder, "") if !folder.is_empty() => Target::folder(Folder::parse(folder)?),
@@ -214,7 +214,7 @@ fn with_owner(state: &State, environment: &EnvironmentName, schedule: &Schedule)
     v1::Schedule { owner, owner_state: owner_state.word().to_owned(), ..show(environment, schedule) }
 }
 
-fn show(environment: &EnvironmentName, schedule: &Schedule) -> v1::Schedule {
+pub(crate) fn show(environment: &EnvironmentName, schedule: &Schedule) -> v1::Schedule {
     let (path, folder, kind) = match &schedule.target {
         Target::Secret(path) => (path.to_string(), String::new(), String::new()),
         Target::Folder(folder) => (String::new(), folder.clone(), String::new()),

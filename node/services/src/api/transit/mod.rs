@@ -5,7 +5,7 @@
 mod importing;
 mod keys;
 mod opening;
-mod show;
+pub(crate) mod show;
 mod taking;
 mod texts;
 mod usage;

@@ -7,7 +7,7 @@ use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::policy::Asking;
 use proto::v1;
 
-pub(super) fn key(environment: &EnvironmentName, name: &SecretPath, key: &TransitKey, index: u64) -> v1::TransitKey {
+pub(crate) fn key(environment: &EnvironmentName, name: &SecretPath, key: &TransitKey, index: u64) -> v1::TransitKey {
     let terms = &key.terms;
     let versions = key.in_use().map(|version| v1::TransitKeyVersion {
         version: version.number,

@@ -76,6 +76,28 @@ impl Target {
         }
     }
 
+    /// The reverse of `parse`, with the credentials.
+    pub(crate) fn into_message(self) -> v1::put_sink_request::To {
+        use v1::put_sink_request::To;
+        match self {
+            Target::Webhook { url, secret } => To::Webhook(v1::WebhookSink { url, secret: secret.to_string() }),
+            Target::Smtp(Smtp { host, port, from, to, tls, user, password }) => {
+                let tls = match tls {
+                    SmtpTls::None => "none",
+                    SmtpTls::StartTls => "starttls",
+                    SmtpTls::Tls => "tls",
+                };
+                let (port, tls, password) = (port.into(), tls.to_owned(), password.to_string());
+                To::Smtp(v1::SmtpSink { host, port, from, to, tls, user, password })
+            }
+            Target::Log => To::Log(v1::LogSink {}),
+            Target::Slack { url } => To::Slack(v1::SlackSink { url: url.to_string() }),
+            Target::PagerDuty { url, routing_key } => {
+                To::Pagerduty(v1::PagerDutySink { url, routing_key: routing_key.to_string() })
+            }
+        }
+    }
+
     pub fn seal(&self, sealing: &Sealing, name: &SinkName) -> Result<Vec<u8>, SealingError> {
         let bytes = Zeroizing::new(serde_json::to_vec(self).expect("a target is texts and numbers"));
         sealing.seal_system(&place_of(name), &bytes)

@@ -1,0 +1,108 @@
+//! The rules of a holder as single permissions, so that two sets of them can be compared.
+
+use super::holders::Holder;
+use super::{rules, texts};
+use node_domain::policy::ROOT;
+use std::collections::{BTreeMap, BTreeSet};
+
+const EVERYTHING: &str = "everything";
+
+/// One capability of one rule in one environment, which is empty for a Vault path.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Permission {
+    pub(super) deny: bool,
+    pub(super) policy: String,
+    pub(super) environment: String,
+    pub(super) path: String,
+    pub(super) capability: String,
+    condition: String,
+    /// The holder's token is valid only from these.
+    networks: String,
+}
+
+impl Permission {
+    /// Whether this one applies wherever `other` does. In doubt it does not, so that no difference is hidden.
+    fn covers(&self, other: &Permission) -> bool {
+        let is_wider = |own: &str, other: &str| own.is_empty() || own == other;
+        let has_path =
+            self.path == other.path || self.path.strip_suffix('*').is_some_and(|prefix| other.path.starts_with(prefix));
+        self.deny == other.deny
+            && has_path
+            && (self.capability == other.capability || self.capability == EVERYTHING)
+            && is_wider(&self.condition, &other.condition)
+            && is_wider(&self.networks, &other.networks)
+    }
+
+    pub(super) fn allows(&self, capability: &str) -> bool {
+        !self.deny && (self.capability == capability || self.capability == EVERYTHING)
+    }
+}
+
+/// By environment.
+#[derive(Default)]
+pub(super) struct Permissions(BTreeMap<String, BTreeSet<Permission>>);
+
+impl Permissions {
+    pub(super) fn of(holder: &Holder<'_>) -> Permissions {
+        let terms = &holder.token.terms;
+        let all = holder.state.environments().map(|environment| &environment.about.name);
+        let reachable = texts(all.filter(|name| terms.environments.is_empty() || terms.environments.contains(name)));
+        let (networks, mut permissions) = (texts(&terms.networks).join(" or "), Permissions::default());
+        for rule in rules::of_holder(holder) {
+            let environments = match rule.environment.as_str() {
+                "" => vec![String::new()],
+                own => reachable.iter().filter(|name| own == "*" || own == *name).cloned().collect(),
+            };
+            let is_total = rule.policy == ROOT || (rule.deny && rule.environment.is_empty());
+            let capabilities = if is_total { texts([EVERYTHING]) } else { rule.capabilities };
+            for environment in environments {
+                permissions.0.entry(environment.clone()).or_default().extend(capabilities.iter().map(|capability| Permission {
+                    deny: rule.deny,
+                    policy: rule.policy.clone(),
+                    environment: environment.clone(),
+                    path: rule.path.clone(),
+                    capability: capability.clone(),
+                    condition: rule.condition.clone(),
+                    networks: if rule.deny { String::new() } else { networks.clone() },
+                }));
+            }
+        }
+        permissions
+    }
+
+    /// Those that `other` does not cover. A deny rule is left out where `other` allows nothing anyway.
+    pub(super) fn beyond(&self, other: &Permissions) -> Vec<Permission> {
+        let is_beyond = |own: &&Permission| match other.0.get(&own.environment) {
+            Some(others) => !others.contains(*own) && !others.iter().any(|other| other.covers(own)),
+            None => !own.deny,
+        };
+        self.0.values().flatten().filter(is_beyond).cloned().collect()
+    }
+}
+
+/// Joins permissions into lines such as "list, read on staging:app/*". A policy that the caller may not read is only named.
+pub(super) fn describe(permissions: &[Permission], environment_count: usize, may_read: &dyn Fn(&str) -> bool) -> Vec<String> {
+    let (mut lines, mut capabilities) = (BTreeSet::new(), BTreeMap::<_, BTreeSet<&str>>::new());
+    for Permission { deny, policy, environment, path, capability, condition, networks } in permissions {
+        if may_read(policy) {
+            capabilities.entry(((*deny, path, condition, networks), environment.as_str())).or_default().insert(capability);
+        } else {
+            lines.insert(format!("access that the policy {policy} {}", if *deny { "denies" } else { "allows" }));
+        }
+    }
+    let mut environments = BTreeMap::<_, Vec<&str>>::new();
+    for ((rule, environment), words) in capabilities {
+        environments.entry((rule, environment.is_empty(), texts(words).join(", "))).or_default().push(environment);
+    }
+    for (((deny, path, condition, networks), is_vault, words), names) in environments {
+        let target = match names.len() {
+            _ if is_vault => format!("Vault path {path}"),
+            count if count == environment_count => format!("*:{path}"),
+            _ => format!("{}:{path}", names.join(",")),
+        };
+        let clause = |word: &str, text: &str| if text.is_empty() { String::new() } else { format!(" {word} {text}") };
+        let cause = if deny { " (a deny rule, which overrides other rules)" } else { "" };
+        lines.insert(format!("{words} on {target}{}{}{cause}", clause("when", condition), clause("from", networks)));
+    }
+    lines.into_iter().collect()
+}

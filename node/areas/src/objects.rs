@@ -1,0 +1,135 @@
+//! Finds every kind of configuration object for edits. Fields that only report a status are left empty.
+
+use crate::{access, audit_streams, break_glass, entities, pipelines, posture, protection, ssh, stores};
+use node_domain::State;
+use node_domain::areas::protection::RuleKind;
+use node_domain::areas::stores::Direction;
+use node_services::api::convert;
+use node_services::api::objects::{self, ObjectCatalog, ObjectKey, StoredObject};
+use node_services::request::ServiceContext;
+use proto::edits::ObjectKind;
+use proto::v1;
+
+/// What the service `Edits` needs from the features.
+pub const OBJECT_CATALOG: ObjectCatalog = ObjectCatalog { find, report_access: access::changes::report };
+
+fn find(services: &ServiceContext, state: &State, kind: ObjectKind, key: &ObjectKey) -> Option<StoredObject> {
+    use ObjectKind as K;
+    let areas = state.areas();
+    Some(match kind {
+        K::Policy => StoredObject::of(&objects::policy(state, key)?),
+        K::Role => StoredObject::of(&objects::role(state, key)?),
+        K::User => StoredObject::of(&objects::user(state, key)?),
+        K::Machine => StoredObject::of(&objects::machine(state, key)?),
+        K::CertRole => StoredObject::of(&objects::cert_role(state, key)?),
+        K::Issuer => StoredObject::of(&objects::issuer(state, key)?),
+        K::Environment => StoredObject::of(&objects::environment(state, key)?),
+        K::ValueRule => StoredObject::of(&objects::value_rule(state, key)?),
+        K::AlertSink => StoredObject::of(&objects::alert_sink(services, state, key)?),
+        K::Connection => StoredObject::of(&objects::connection(state, key)?),
+        K::Schedule => StoredObject::of(&objects::schedule(state, key)?),
+        K::CredentialRole => StoredObject::of(&objects::credential_role(state, key)?),
+        K::PkiRole => StoredObject::of(&objects::pki_role(state, key)?),
+        K::PkiAuthority => StoredObject::of(&objects::pki_authority(state, key)?),
+        K::TransitKey => StoredObject::of(&objects::transit_key(state, key)?),
+        K::Entity => StoredObject::of(&entity(state, key)?),
+        K::Group => StoredObject::of(&group(state, key)?),
+        K::Pipeline => StoredObject::of(&pipelines::definitions::show(state, areas.pipelines.get(&key.identity()?)?)),
+        K::BreakGlassProfile => StoredObject::of(&break_glass_profile(state, key)?),
+        K::AuditStream => {
+            StoredObject::of(&audit_streams::target::request_of(services, areas.audit_streams.get(key.get("name"))?))
+        }
+        K::AuditRetention => StoredObject::of(&audit_retention(state, key)?),
+        K::Store => StoredObject::of(&store(state, key)?),
+        K::Route => StoredObject::of(&route(state, key)?),
+        K::SshRole => StoredObject::of(&ssh_role(state, key)?),
+        K::DetectionRule => StoredObject::of(&detection_rule(state, key)?),
+        K::Lockout => StoredObject::of(&v1::SetLockoutRequest { period_ms: areas.lockout.period_ms() }),
+        K::Expiry => StoredObject::of(&expiry(state, key)),
+        K::Pdca => StoredObject::of(&v1::PdcaSettings { next_at_ms: 0, ..posture::pdca::views::settings(state) }),
+        // These have no fields to edit: their report has only the change of access.
+        K::Token | K::Person => return None,
+    })
+}
+
+fn entity(state: &State, key: &ObjectKey) -> Option<v1::Entity> {
+    let entry = state.areas().entities.named(false, key.get("name"))?;
+    let v1::Entity { policies, disabled, metadata, aliases, groups, .. } = entities::views::Views::of(state).entity(entry)?;
+    Some(v1::Entity { policies, disabled, metadata, aliases, groups, ..Default::default() })
+}
+
+fn group(state: &State, key: &ObjectKey) -> Option<v1::Group> {
+    let entry = state.areas().entities.named(true, key.get("name"))?;
+    let mut group = v1::Group { member_count: 0, ..entities::views::Views::of(state).group(entry)? };
+    // The identity provider sets them.
+    if group.external {
+        group.members.clear();
+    }
+    if let Some(alias) = group.alias.as_mut().filter(|alias| !alias.issuer.is_empty()) {
+        alias.mount.clear();
+    }
+    Some(group)
+}
+
+fn break_glass_profile(state: &State, key: &ObjectKey) -> Option<v1::BreakGlassProfile> {
+    let shown = break_glass::profiles::show(state, state.areas().break_glass.profile(&key.identity()?)?);
+    Some(v1::BreakGlassProfile { display_names: Default::default(), providers_needed: Vec::new(), ..shown })
+}
+
+fn audit_retention(state: &State, key: &ObjectKey) -> Option<v1::SetAuditRetentionRequest> {
+    let environment = key.environment()?;
+    let own = state.areas().audit_streams.retention_ms().find(|(name, _)| name.as_str() == environment.as_str());
+    Some(v1::SetAuditRetentionRequest { environment: environment.to_string(), keep_ms: own.map_or(0, |(_, keep_ms)| keep_ms) })
+}
+
+fn store(state: &State, key: &ObjectKey) -> Option<v1::PutStoreRequest> {
+    let (environment, name) = (key.environment()?, key.identity()?);
+    let home = state.areas().stores.of(&environment);
+    let v1::Store { environment, name, kind, endpoint, credential, node_identity, options, .. } =
+        stores::handlers::show::store(state, &environment, home, home.stores.get(&name)?);
+    Some(v1::PutStoreRequest { environment, name, kind, endpoint, credential, node_identity, options })
+}
+
+fn route(state: &State, key: &ObjectKey) -> Option<v1::PutRouteRequest> {
+    let environment = key.environment()?;
+    let route = state.areas().stores.of(&environment).routes.get(&key.identity()?).filter(|route| !route.status.is_removing)?;
+    let shown = stores::handlers::show::route(state, &environment, route, 0);
+    let (to, from) = if route.direction == Direction::Push { (shown.store, String::new()) } else { (String::new(), shown.store) };
+    Some(v1::PutRouteRequest {
+        environment: shown.environment,
+        name: shown.name,
+        to,
+        from,
+        backup: shown.backup,
+        prefix: shown.prefix,
+        r#type: shown.r#type,
+        tags: shown.tags,
+        remote_prefix: shown.remote_prefix,
+        field: shown.field,
+        every_ms: shown.every_ms,
+        stale_max_ms: shown.stale_max_ms,
+        on_drift: shown.on_drift,
+        on_delete: shown.on_delete,
+    })
+}
+
+fn ssh_role(state: &State, key: &ObjectKey) -> Option<v1::SshRole> {
+    let (environment, name) = (key.environment()?, convert::path(key.get("name")).ok()?);
+    Some(ssh::handlers::roles::shown(&environment, &name, state.areas().ssh.role(&environment, &name)?))
+}
+
+fn detection_rule(state: &State, key: &ObjectKey) -> Option<v1::DetectionRule> {
+    let shown = protection::rules::show_rule(state.areas().protection.rule(RuleKind::parse(key.get("name")).ok()?));
+    Some(v1::DetectionRule { description: String::new(), ..shown })
+}
+
+fn expiry(state: &State, key: &ObjectKey) -> v1::SetExpiryRequest {
+    let settings = posture::expiry::settings(state);
+    let periods = settings.types.iter().find(|periods| periods.r#type == key.get("type"));
+    v1::SetExpiryRequest {
+        automatic: Some(settings.automatic),
+        r#type: key.get("type").to_owned(),
+        period_ms: periods.map(|periods| periods.period_ms),
+        lead_ms: periods.map(|periods| periods.lead_ms),
+    }
+}

@@ -1,0 +1,182 @@
+//! Builds the request that writes a stored object back with some fields changed.
+
+use super::fields;
+use super::schema::Schema;
+use crate::http::rest::reading;
+use node_domain::Rejection;
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage, Value};
+use proto::v1;
+use std::collections::BTreeSet;
+
+/// Values in all updates of one request.
+const VALUES_MAX: usize = 4096;
+
+/// Why one update cannot be made. No variant quotes a value that could be a credential.
+#[derive(Debug, thiserror::Error)]
+enum UpdateError {
+    #[error("there is no such field; expected one of: {0}")]
+    UnknownField(String),
+    #[error("it identifies the object, and cannot be changed")]
+    Key,
+    #[error("the action must be set or unset, or for a list add or remove")]
+    Action,
+    #[error("expected {0}")]
+    Value(&'static str),
+    #[error("{0}")]
+    Json(String),
+    #[error("it does not contain {item}; it has: {present}")]
+    NoSuchItem { item: String, present: String },
+    #[error("it is not set")]
+    NoSuchEntry,
+    #[error("this kind of object cannot clear it: set another value")]
+    NotClearable,
+}
+
+/// `request` has only the object's key.
+pub(super) fn merge(
+    schema: &Schema,
+    stored: &DynamicMessage,
+    updates: &[v1::FieldUpdate],
+    request: &mut DynamicMessage,
+) -> Result<(), Rejection> {
+    if updates.is_empty() || updates.iter().map(|update| update.values.len()).sum::<usize>() > VALUES_MAX {
+        return Err(Rejection::invalid(format!("an update needs at least one field, and has at most {VALUES_MAX} values")));
+    }
+    let body = schema.body_of(request);
+    let is_updated = |name: &str| updates.iter().any(|update| top(update) == name);
+    for (field, value) in stored.fields().filter(|(field, _)| fields::is_setting(field) && !schema.key.contains(&field.name())) {
+        if let Some(own) =
+            body.descriptor().get_field_by_name(field.name()).filter(|own| !schema.is_partial || is_updated(own.name()))
+        {
+            body.try_set_field(&own, value.clone()).map_err(|_| Rejection::NodeFault(format!("cannot copy {}", own.name())))?;
+        }
+    }
+    for update in updates {
+        apply(schema, body, update).map_err(|error| Rejection::invalid(format!("{:.100}: {error}", update.field)))?;
+    }
+    check_credentials(schema, stored, body, updates)
+}
+
+fn top(update: &v1::FieldUpdate) -> &str {
+    update.field.split('.').next().unwrap_or_default()
+}
+
+fn apply(schema: &Schema, body: &mut DynamicMessage, update: &v1::FieldUpdate) -> Result<(), UpdateError> {
+    if schema.key.contains(&top(update)) {
+        return Err(UpdateError::Key);
+    }
+    change(body, &update.field, update)?;
+    // The method would take the empty field for an omitted one.
+    if schema.is_partial && !body.has_field_by_name(top(update)) { Err(UpdateError::NotClearable) } else { Ok(()) }
+}
+
+fn change(message: &mut DynamicMessage, path: &str, update: &v1::FieldUpdate) -> Result<(), UpdateError> {
+    let (name, rest) = path.split_once('.').unwrap_or((path, ""));
+    let descriptor = message.descriptor();
+    let unknown = || {
+        let names: Vec<_> = descriptor.fields().filter(fields::is_setting).map(|field| field.name().to_owned()).collect();
+        UpdateError::UnknownField(names.join(", "))
+    };
+    let field = descriptor.get_field_by_name(name).filter(fields::is_setting).ok_or_else(unknown)?;
+    let action = if update.action.is_empty() { "set" } else { update.action.as_str() };
+    if action == "unset" && !update.values.is_empty() {
+        return Err(UpdateError::Value("no value with unset"));
+    }
+    let one = || match update.values.as_slice() {
+        [value] => Ok(value),
+        _ => Err(UpdateError::Value("exactly one value")),
+    };
+    if action == "unset" && rest.is_empty() {
+        message.clear_field(&field);
+        return Ok(());
+    }
+    let key = || MapKey::String(rest.to_owned());
+    match (message.get_field_mut(&field), rest, action) {
+        (Value::Map(_), "", _) => return Err(UpdateError::Value("the name of an entry after a dot")),
+        (Value::Map(entries), _, "set") => drop(entries.insert(key(), Value::String(one()?.clone()))),
+        (Value::Map(entries), _, "unset") => drop(entries.remove(&key()).ok_or(UpdateError::NoSuchEntry)?),
+        (Value::List(items), "", _) => change_list(items, &field, action, &update.values)?,
+        (value, "", "set") => *value = parse(&field, one()?)?,
+        (Value::Map(_), ..) | (_, "", _) => return Err(UpdateError::Action),
+        (Value::Message(inner), ..) => change(inner, rest, update)?,
+        _ => return Err(unknown()),
+    }
+    Ok(())
+}
+
+fn change_list(items: &mut Vec<Value>, field: &FieldDescriptor, action: &str, values: &[String]) -> Result<(), UpdateError> {
+    let given = values.iter().map(|text| parse(field, text)).collect::<Result<Vec<_>, _>>()?;
+    let present: Vec<String> = items.iter().map(identity).collect();
+    let position = |item: &Value| {
+        let wanted = identity(item);
+        present.iter().position(|known| *known == wanted)
+    };
+    // An item that is given by its name alone keeps its other fields, as an approver keeps their keys.
+    let complete = |item: &Value| match position(item) {
+        Some(at) if fields::text("", item) == present[at] => items[at].clone(),
+        _ => item.clone(),
+    };
+    let given: Vec<Value> = given.iter().map(complete).collect();
+    match action {
+        "set" => *items = given,
+        "add" => {
+            for item in given {
+                match position(&item) {
+                    Some(at) => items[at] = item,
+                    None => items.push(item),
+                }
+            }
+        }
+        "remove" => {
+            if let Some(missing) = given.iter().find(|item| position(item).is_none()) {
+                let present = if present.is_empty() { "nothing".to_owned() } else { present.join("; ") };
+                return Err(UpdateError::NoSuchItem { item: identity(missing), present });
+            }
+            let removed: BTreeSet<String> = given.iter().map(identity).collect();
+            items.retain(|item| !removed.contains(&identity(item)));
+        }
+        _ => return Err(UpdateError::Action),
+    }
+    Ok(())
+}
+
+/// What makes two items of a list the same item.
+fn identity(item: &Value) -> String {
+    let name = item.as_message().and_then(|message| message.get_field_by_name("name"));
+    fields::text("", name.as_deref().unwrap_or(item))
+}
+
+fn parse(field: &FieldDescriptor, text: &str) -> Result<Value, UpdateError> {
+    match field.kind() {
+        Kind::String => Ok(Value::String(text.to_owned())),
+        Kind::Bool => text.parse().map(Value::Bool).map_err(|_| UpdateError::Value("true or false")),
+        Kind::Uint32 => text.parse().map(Value::U32).map_err(|_| UpdateError::Value("a whole number")),
+        Kind::Uint64 => text.parse().map(Value::U64).map_err(|_| UpdateError::Value("a whole number")),
+        Kind::Message(descriptor) => {
+            let mut message = DynamicMessage::new(descriptor);
+            reading::document(text, &mut message).map_err(UpdateError::Json)?;
+            Ok(Value::Message(message))
+        }
+        _ => Err(UpdateError::Value("a field of another type")),
+    }
+}
+
+/// Nobody can read a stored credential, so nobody may send it to a new address either.
+fn check_credentials(
+    schema: &Schema,
+    stored: &DynamicMessage,
+    merged: &DynamicMessage,
+    updates: &[v1::FieldUpdate],
+) -> Result<(), Rejection> {
+    let (old, new) = (fields::flatten(stored), fields::flatten(merged));
+    let has_changed = |path: &str| old.get(path).map(|field| &field.items) != new.get(path).map(|field| &field.items);
+    let is_given =
+        |path: &str| updates.iter().any(|update| update.field == path || path.starts_with(&format!("{}.", update.field)));
+    let kept = schema.credentials.iter().find(|path| new.contains_key(**path) && !is_given(path));
+    match schema.destinations.iter().find(|path| has_changed(path)).zip(kept) {
+        Some((destination, credential)) => Err(Rejection::invalid(format!(
+            "{destination} changes, and the stored {credential} is not sent to a new address: give it again, or unset it"
+        ))),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,174 @@
+//! The gRPC service `Edits`: the one path that reports, previews and merges edits of configuration objects.
+//!
+//! It calls the object's own method, so permissions, validation and records exist once. The request path then decides the command on a copy
+//! of the state (`node_services::request::Edit`), and `report` compares the two states. An update is merged into the stored object by
+//! `merge`, and written whole.
+
+mod fields;
+mod merge;
+mod report;
+mod schema;
+
+use crate::contract;
+use crate::http::rest::call::{Answered, Call};
+use crate::inside::{Asker, Inside};
+use node_core::engine::View;
+use node_domain::Rejection;
+use node_services::api::objects::{ObjectCatalog, ObjectKey};
+use node_services::request::{Edit, EditOutcome, Oversized, ServiceContext, gated};
+use prost::Message;
+use prost_reflect::DynamicMessage;
+use proto::edits::{OBJECTS, ObjectMethods};
+use proto::v1;
+use proto::v1::edits_server::{Edits, EditsServer};
+use schema::Schema;
+use std::sync::Arc;
+use tonic::codegen::http;
+use tonic::metadata::MetadataValue;
+use tonic::service::Routes;
+use tonic::{Request, Response, Status};
+
+/// How often an update is merged. In each round, one of the competing writes succeeds.
+const MERGES_MAX: usize = 32;
+
+/// Adds the service to the services that it calls.
+pub fn with_edits(routes: Routes, services: &Arc<ServiceContext>, catalog: ObjectCatalog) -> Routes {
+    let service =
+        EditsService { inside: Inside::new(routes.clone(), Some(services.clone())), services: services.clone(), catalog };
+    routes.add_service(gated!(services.gate, EditsServer::new(service)))
+}
+
+struct EditsService {
+    inside: Inside,
+    services: Arc<ServiceContext>,
+    catalog: ObjectCatalog,
+}
+
+#[tonic::async_trait]
+impl Edits for EditsService {
+    async fn apply(&self, request: Request<v1::ApplyEditRequest>) -> Result<Response<v1::ApplyEditResponse>, Status> {
+        let (asker, request) = self.receive(request)?;
+        let object =
+            ObjectMethods::edited_by(&request.method).ok_or_else(|| Status::unimplemented("this method is not an edit"))?;
+        let call = call_of(&request.method)?;
+        let (asker, payload) = match crate::limits::grpc::reduce(call.path(), &request.payload) {
+            Some((rejection, names)) => (asker.oversized(rejection), names.into()),
+            None => (asker, request.payload),
+        };
+        let message = DynamicMessage::decode(call.method.input(), payload);
+        let message = message.map_err(|_| Status::invalid_argument("the payload is not a request of this method"))?;
+        let edit = self.edit(object, Schema::of(object.kind).key_of(&message), request.options, None);
+        let (answer, warnings) = call.ask(asker.editing(edit.clone()), message).await?;
+        let report = Some(reported(&edit)?);
+        Ok(respond(v1::ApplyEditResponse { payload: answer.encode_to_vec().into(), report }, warnings))
+    }
+
+    async fn update(&self, request: Request<v1::UpdateObjectRequest>) -> Result<Response<v1::EditReport>, Status> {
+        let (asker, request) = self.receive(request)?;
+        let (object, read, write) = updatable(&request.kind)?;
+        let (schema, mut key) = (Schema::of(object.kind), ObjectKey(request.key));
+        // The read checks the permission before anything is said about the object, and brings this node up to date.
+        let reader = asker.clone().with_request_id(uuid::Uuid::new_v4());
+        let (found, _) = read.ask(reader, schema.request(&read.method, &key)).await?;
+        // An entity is also found by the names of its logins.
+        if let Some(name) = found.get_field_by_name("name").as_deref().and_then(prost_reflect::Value::as_str) {
+            key.0.insert("name".to_owned(), name.to_owned());
+        }
+        for _ in 0..MERGES_MAX {
+            let (view, mut message) = (self.services.view(), schema.request(&write.method, &key));
+            let stored = (self.catalog.find)(&self.services, &view.state, object.kind, &key).and_then(fields::decode);
+            let stored = stored.ok_or_else(|| Rejection::not_found(object.word, schema.name(&key)));
+            let merged = schema
+                .check_key(&key)
+                .and(stored)
+                .and_then(|stored| merge::merge(&schema, &stored, &request.updates, &mut message));
+            let edit = self.edit(object, key.clone(), request.options.clone(), Some(view));
+            let answer = match merged {
+                Ok(()) => write.ask(asker.clone().editing(edit.clone()), message).await,
+                // The method records the refusal.
+                Err(rejection) => write.ask(asker.clone().oversized(rejection), schema.request(&write.method, &key)).await,
+            };
+            if !matches!(*edit.outcome.lock(), Some(EditOutcome::Overtaken)) {
+                let warnings = all_warnings(answer?);
+                return Ok(respond(reported(&edit)?, warnings));
+            }
+        }
+        Err(Status::aborted(format!("other requests keep changing objects of the kind {}; try again", object.word)))
+    }
+}
+
+impl EditsService {
+    fn receive<T>(&self, request: Request<T>) -> Result<(Asker, T), Status> {
+        let (metadata, extensions, message) = request.into_parts();
+        // Its message has lost all but its names, and so its options too.
+        if let Some(oversized) = extensions.get::<Oversized>() {
+            return Err(crate::limits::grpc::refusal(oversized.clone()));
+        }
+        let (mut parts, ()) = http::Request::new(()).into_parts();
+        (parts.headers, parts.extensions) = (metadata.into_headers(), extensions);
+        Ok((self.inside.asked_by(&parts).relaying(&parts), message))
+    }
+
+    fn edit(
+        &self,
+        object: &'static ObjectMethods,
+        key: ObjectKey,
+        options: Option<v1::EditOptions>,
+        merged_with: Option<Arc<View>>,
+    ) -> Arc<Edit> {
+        let (services, catalog) = (self.services.clone(), self.catalog);
+        Arc::new(Edit {
+            options: options.unwrap_or_default(),
+            merged_with,
+            describe: Box::new(move |transition| report::describe(&services, catalog, (object, &key), transition)),
+            outcome: Default::default(),
+        })
+    }
+}
+
+fn call_of(method: &str) -> Result<Call, Status> {
+    contract::method(method).map(Call::new).ok_or_else(|| Status::internal(format!("the contract has no method {method}")))
+}
+
+/// A kind, with the methods that read and write it.
+fn updatable(word: &str) -> Result<(&'static ObjectMethods, Call, Call), Status> {
+    let all = || OBJECTS.iter().filter_map(|object| Some((object, object.read_and_write?)));
+    let (object, (read, write)) = all().find(|(object, _)| object.word == word).ok_or_else(|| {
+        let words: Vec<_> = all().map(|(object, _)| object.word).collect();
+        Status::invalid_argument(format!("unknown kind of object; expected one of: {}", words.join(", ")))
+    })?;
+    Ok((object, call_of(read)?, call_of(write)?))
+}
+
+fn reported(edit: &Edit) -> Result<v1::EditReport, Status> {
+    let Some(EditOutcome::Reported(report)) = edit.outcome.lock().take() else {
+        return Err(Status::internal("the method has not submitted an edit"));
+    };
+    let outcome = if report.applied {
+        "applied"
+    } else if edit.options.dry_run {
+        "dry-run"
+    } else {
+        "unconfirmed"
+    };
+    let risky = if report.risks.is_empty() { "no" } else { "yes" };
+    metrics::counter!("holdfast_edits_total", "outcome" => outcome, "risky" => risky).increment(1);
+    Ok(*report)
+}
+
+/// An update does not return the method's response, so the warnings in its fields go with the others.
+fn all_warnings((answer, mut warnings): Answered) -> Vec<String> {
+    let listed = answer.get_field_by_name("warnings");
+    let listed = listed.as_deref().and_then(prost_reflect::Value::as_list).unwrap_or_default();
+    warnings.extend(listed.iter().filter_map(|warning| warning.as_str().map(str::to_owned)));
+    warnings.extend(crate::http::rest::warnings::in_fields(&answer, ""));
+    warnings
+}
+
+fn respond<T>(message: T, warnings: Vec<String>) -> Response<T> {
+    let mut response = Response::new(message);
+    for warning in warnings {
+        response.metadata_mut().append_bin(proto::WARNING_METADATA, MetadataValue::from_bytes(warning.as_bytes()));
+    }
+    response
+}

@@ -1,0 +1,178 @@
+//! What the contract does not say about the fields of each kind: which identify it, which restrict something, and which are credentials.
+
+use node_domain::Rejection;
+use node_services::api::objects::ObjectKey;
+use prost_reflect::{DynamicMessage, MethodDescriptor, ReflectMessage, Value};
+use proto::edits::ObjectKind;
+
+/// The change by which a field restricts less.
+#[derive(Clone, Copy)]
+pub(super) enum Weakened {
+    /// It becomes empty or false. For a map, it loses an entry.
+    Cleared,
+    /// It was empty or false.
+    Set,
+    /// A list loses an item.
+    Shrunk,
+    /// A maximum grows or is removed.
+    Raised,
+    Lowered,
+    Becomes(&'static str),
+}
+
+use Weakened::{Becomes, Cleared, Lowered, Raised, Set, Shrunk};
+
+type Fields = &'static [&'static str];
+
+pub(super) struct Schema {
+    pub(super) key: Fields,
+    /// The field of the write request that contains the object, if it is not the request itself.
+    body: &'static str,
+    /// Whether the write request keeps what it omits.
+    pub(super) is_partial: bool,
+    pub(super) changes_access: bool,
+    /// Whether deleting it removes a protection.
+    pub(super) is_safeguard: bool,
+    /// Their values are never shown.
+    pub(super) credentials: Fields,
+    /// Where the credentials are sent. Only the origin of a URL is shown.
+    pub(super) destinations: Fields,
+}
+
+const NAMED: Schema = Schema {
+    key: &["name"],
+    body: "",
+    is_partial: false,
+    changes_access: false,
+    is_safeguard: false,
+    credentials: &[],
+    destinations: &[],
+};
+const OF_ACCESS: Schema = Schema { changes_access: true, ..NAMED };
+const IN_ENVIRONMENT: Schema = Schema { key: &["environment", "name"], ..NAMED };
+
+impl Schema {
+    pub(super) fn of(kind: ObjectKind) -> Schema {
+        use ObjectKind as K;
+        match kind {
+            K::Policy => Schema { body: "policy", ..OF_ACCESS },
+            K::Role | K::User | K::Machine | K::CertRole | K::Issuer | K::Entity | K::Group | K::Pipeline => OF_ACCESS,
+            K::BreakGlassProfile | K::Person => OF_ACCESS,
+            K::Token => Schema { key: &["accessor"], ..OF_ACCESS },
+            K::Environment => Schema { is_partial: true, ..OF_ACCESS },
+            K::ValueRule => Schema { body: "rule", is_safeguard: true, ..NAMED },
+            K::AlertSink => Schema {
+                credentials: &["webhook.secret", "smtp.password", "slack.url", "pagerduty.routing_key"],
+                destinations: &["webhook.url", "smtp.host", "smtp.port", "pagerduty.url"],
+                ..NAMED
+            },
+            K::AuditStream => Schema { credentials: &["credential", "private_key"], destinations: &["address"], ..NAMED },
+            K::AuditRetention => Schema { key: &["environment"], ..NAMED },
+            K::Connection | K::CredentialRole | K::Store | K::Route | K::SshRole => IN_ENVIRONMENT,
+            K::Schedule => Schema { key: &["environment", "path", "folder", "type"], ..NAMED },
+            K::PkiRole => Schema { key: &["environment", "authority", "name"], ..NAMED },
+            K::PkiAuthority => Schema { key: &["environment", "authority"], is_partial: true, ..NAMED },
+            K::TransitKey => Schema { is_partial: true, ..IN_ENVIRONMENT },
+            K::DetectionRule => Schema { is_partial: true, ..NAMED },
+            K::Lockout => Schema { key: &[], ..NAMED },
+            K::Expiry => Schema { key: &["type"], is_partial: true, ..NAMED },
+            K::Pdca => Schema { key: &[], is_partial: true, ..NAMED },
+        }
+    }
+
+    pub(super) fn body_of<'a>(&self, request: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
+        match request.descriptor().get_field_by_name(self.body) {
+            Some(field) => request.get_field_mut(&field).as_message_mut().expect("the body of a request is a message"),
+            None => request,
+        }
+    }
+
+    pub(super) fn key_of(&self, request: &DynamicMessage) -> ObjectKey {
+        let body = request.get_field_by_name(self.body);
+        let body = body.as_deref().and_then(Value::as_message).unwrap_or(request);
+        let entry = |field: &&str| Some(((*field).to_owned(), body.get_field_by_name(field)?.as_str()?.to_owned()));
+        ObjectKey(self.key.iter().filter_map(entry).collect())
+    }
+
+    /// A request that has only those fields of the key that the method takes.
+    pub(super) fn request(&self, method: &MethodDescriptor, key: &ObjectKey) -> DynamicMessage {
+        let mut request = DynamicMessage::new(method.input());
+        let body = self.body_of(&mut request);
+        for field in body.descriptor().fields().filter(|field| self.key.contains(&field.name())) {
+            body.set_field(&field, Value::String(key.get(field.name()).to_owned()));
+        }
+        request
+    }
+
+    pub(super) fn check_key(&self, key: &ObjectKey) -> Result<(), Rejection> {
+        match key.0.keys().find(|field| !self.key.contains(&field.as_str())) {
+            Some(unknown) => Err(Rejection::invalid(format!("unknown key field {unknown:?}; expected: {:?}", self.key))),
+            None => Ok(()),
+        }
+    }
+
+    /// Such as `production:orders-db`.
+    pub(super) fn name(&self, key: &ObjectKey) -> String {
+        self.key.iter().map(|field| key.get(field)).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(":")
+    }
+}
+
+const BINDINGS: (Weakened, Fields) = (Cleared, &["grants.networks", "grants.environments"]);
+const LIFETIME: (Weakened, Fields) = (Raised, &["grants.ttl_ms"]);
+
+/// The fields of a kind that restrict something. Deny rules and the conditions of rules are compared in `report`.
+pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
+    use ObjectKind as K;
+    match kind {
+        K::Policy | K::Role | K::Entity | K::Group | K::Token | K::Person | K::Pdca => &[],
+        K::User => &[BINDINGS, LIFETIME, (Cleared, &["requires_totp"])],
+        K::Machine => &[BINDINGS, LIFETIME],
+        K::CertRole => &[BINDINGS, LIFETIME, (Cleared, &["san_globs", "common_names"])],
+        K::Issuer => &[BINDINGS, LIFETIME, (Cleared, &["bound_claims"]), (Set, &["any_subject"])],
+        K::Pipeline => &[(Cleared, &["bound_claims", "bound_cidrs"]), (Set, &["allow_pull_requests"]), (Raised, &["ttl_ms"])],
+        K::BreakGlassProfile => &[
+            (Cleared, &["require_mfa", "require_signature", "reviewers"]),
+            (Set, &["allow_permission_changes", "allow_lasting_credentials"]),
+            (Raised, &["ttl_ms_max", "review_within_ms"]),
+            (Lowered, &["approvals"]),
+        ],
+        K::Environment => &[(Lowered, &["approvals", "emergency_approvals"])],
+        K::ValueRule => &[
+            (Cleared, &["regex", "json_schema"]),
+            (Set, &["type", "environment", "path"]),
+            (Shrunk, &["classes"]),
+            (Raised, &["max_length", "ttl_ms_max"]),
+            (Lowered, &["min_length"]),
+            (Becomes("allow"), &["reuse"]),
+        ],
+        K::AlertSink => &[(Cleared, &["webhook.secret"]), (Becomes("none"), &["smtp.tls"])],
+        K::AuditStream => &[(Cleared, &["ca_pem"])],
+        K::AuditRetention => &[(Lowered, &["keep_ms"])],
+        K::Connection => &[(Cleared, &["ca_pem"]), (Set, &["tls_off"])],
+        K::Schedule => &[(Cleared, &["window", "connection"])],
+        K::CredentialRole => &[(Raised, &["ttl_ms_max"])],
+        K::Store => &[
+            (Cleared, &["options.kms-key", "options.external-id", "options.role", "options.ca-cert"]),
+            (Set, &["options.allow-http"]),
+        ],
+        K::Route => &[(Cleared, &["prefix", "type", "field"]), (Shrunk, &["tags"]), (Raised, &["stale_max_ms"])],
+        K::SshRole => &[
+            (Cleared, &["certificates.critical_options", "certificates.key_sizes"]),
+            (Set, &["certificates.no_principals", "passwords.any_address"]),
+            (Shrunk, &["passwords.excluded_networks"]),
+            (Raised, &["certificates.ttl_ms_max"]),
+        ],
+        K::PkiRole => &[
+            (Cleared, &["hosts_only", "type"]),
+            (Set, &["any_name", "bare_domains", "subdomains", "globs", "wildcards", "localhost", "ips"]),
+            (Raised, &["ttl_ms_max"]),
+        ],
+        K::PkiAuthority => &[(Becomes("true"), &["crl_off"])],
+        K::TransitKey => {
+            &[(Set, &["exportable", "plaintext_backup", "deletion_allowed"]), (Lowered, &["min_decryption_version"])]
+        }
+        K::DetectionRule => &[(Cleared, &["enabled"]), (Shrunk, &["actions", "escalate_actions"])],
+        K::Lockout => &[(Lowered, &["period_ms"])],
+        K::Expiry => &[(Becomes("false"), &["automatic"])],
+    }
+}

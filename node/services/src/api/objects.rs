@@ -1,0 +1,150 @@
+//! Configuration objects as edits see them: each as a message with the fields of the request that writes it.
+
+use super::identity::{roles, show_grants};
+use super::rotation::{connections, schedules};
+use super::{convert, leases, pki, policies, policy_rules, transit, value_rules};
+use crate::request::{ServiceContext, Transition};
+use crate::tasks::alerts::Target;
+use node_domain::State;
+use node_domain::ids::{
+    ConnectionName, CredsRoleName, EnvironmentName, IdentityName, PkiName, PolicyName, RoleName, RuleName, SinkName,
+};
+use proto::edits::ObjectKind;
+use proto::v1;
+use std::collections::BTreeMap;
+use zeroize::Zeroizing;
+
+/// What edits need from the features, which are in a crate that the APIs do not depend on.
+#[derive(Clone, Copy)]
+pub struct ObjectCatalog {
+    pub find: fn(&ServiceContext, &State, ObjectKind, &ObjectKey) -> Option<StoredObject>,
+    /// Adds who gains and loses what, and who remains.
+    pub report_access: fn(&Transition, &mut v1::EditReport),
+}
+
+/// The fields that identify an object.
+#[derive(Clone, Debug)]
+pub struct ObjectKey(pub BTreeMap<String, String>);
+
+impl ObjectKey {
+    pub fn get(&self, field: &str) -> &str {
+        self.0.get(field).map_or("", String::as_str)
+    }
+
+    pub fn environment(&self) -> Option<EnvironmentName> {
+        EnvironmentName::parse(self.get("environment")).ok()
+    }
+
+    pub fn identity(&self) -> Option<IdentityName> {
+        IdentityName::parse(self.get("name")).ok()
+    }
+}
+
+/// An encoded message of the contract. It may contain credentials.
+pub struct StoredObject {
+    pub message_name: &'static str,
+    pub bytes: Zeroizing<Vec<u8>>,
+}
+
+impl StoredObject {
+    pub fn of<T: prost::Message>(message: &T) -> StoredObject {
+        let message_name = std::any::type_name::<T>().rsplit("::").next().unwrap_or_default();
+        StoredObject { message_name, bytes: message.encode_to_vec().into() }
+    }
+}
+
+pub fn policy(state: &State, key: &ObjectKey) -> Option<v1::Policy> {
+    Some(policies::with_text(state, state.policy(&PolicyName::parse(key.get("name")).ok()?)?.for_display()))
+}
+
+pub fn role(state: &State, key: &ObjectKey) -> Option<v1::Role> {
+    Some(policy_rules::show_role(state.role(&RoleName::parse(key.get("name")).ok()?)?))
+}
+
+pub fn user(state: &State, key: &ObjectKey) -> Option<v1::User> {
+    let user = state.identity().user(&key.identity()?)?;
+    Some(v1::User {
+        grants: Some(show_grants(&user.grants)),
+        disabled: user.disabled,
+        requires_totp: user.requires_totp,
+        has_totp: user.totp.is_some(),
+        ..Default::default()
+    })
+}
+
+pub fn machine(state: &State, key: &ObjectKey) -> Option<v1::Machine> {
+    let machine = state.identity().machine(&key.identity()?)?;
+    let (secret_id_ttl_ms, secret_id_uses) = (machine.secret_ttl_ms, machine.secret_uses);
+    Some(v1::Machine { grants: Some(show_grants(&machine.grants)), secret_id_ttl_ms, secret_id_uses, ..Default::default() })
+}
+
+pub fn cert_role(state: &State, key: &ObjectKey) -> Option<v1::CertRole> {
+    Some(roles::show_role(state.identity().cert_role(&key.identity()?)?))
+}
+
+pub fn issuer(state: &State, key: &ObjectKey) -> Option<v1::Issuer> {
+    Some(roles::show_issuer(state.identity().issuer(&key.identity()?)?, state.identity()))
+}
+
+pub fn environment(state: &State, key: &ObjectKey) -> Option<v1::SetEnvironmentRequest> {
+    let name = &state.environment(&EnvironmentName::parse(key.get("name")).ok()?).ok()?.about.name;
+    Some(v1::SetEnvironmentRequest {
+        name: name.to_string(),
+        approvals: Some(state.guard().settings.of(name).approvals),
+        emergency_approvals: Some(state.rotation().of(name).approvals),
+    })
+}
+
+pub fn value_rule(state: &State, key: &ObjectKey) -> Option<v1::ValueRule> {
+    Some(value_rules::show(state.guard().rules.rule(&RuleName::parse(key.get("name")).ok()?)?))
+}
+
+pub fn alert_sink(services: &ServiceContext, state: &State, key: &ObjectKey) -> Option<v1::PutSinkRequest> {
+    let outbox = &state.guard().outbox;
+    let sink = outbox.sink(&SinkName::parse(key.get("name")).ok()?)?;
+    Some(v1::PutSinkRequest {
+        name: sink.name.to_string(),
+        least: sink.least.word().to_owned(),
+        to: Target::open(&services.sealing, sink).ok().map(Target::into_message),
+        kinds: outbox.kinds_of(&sink.name).iter().map(|kind| kind.word().to_owned()).collect(),
+    })
+}
+
+pub fn connection(state: &State, key: &ObjectKey) -> Option<v1::Connection> {
+    let (environment, name) = (key.environment()?, ConnectionName::parse(key.get("name")).ok()?);
+    Some(connections::show(state, &environment, state.rotation().of(&environment).connections.get(&name)?))
+}
+
+pub fn schedule(state: &State, key: &ObjectKey) -> Option<v1::Schedule> {
+    let (environment, target) =
+        (key.environment()?, schedules::target(key.get("path"), key.get("folder"), key.get("type")).ok()?);
+    Some(schedules::show(&environment, state.rotation().of(&environment).schedules.get(&target)?))
+}
+
+pub fn credential_role(state: &State, key: &ObjectKey) -> Option<v1::CredentialRole> {
+    let (environment, name) = (key.environment()?, CredsRoleName::parse(key.get("name")).ok()?);
+    Some(leases::shown::role(&environment, state.areas().leases.role(&environment, &name)?))
+}
+
+pub fn pki_role(state: &State, key: &ObjectKey) -> Option<v1::PkiRole> {
+    let authority = (key.environment()?, PkiName::parse(key.get("authority")).ok()?);
+    let role = state.areas().pki.authority(&authority.0, &authority.1)?.roles.get(key.get("name"))?;
+    Some(pki::roles::show(&authority, role, 0))
+}
+
+pub fn pki_authority(state: &State, key: &ObjectKey) -> Option<v1::ConfigurePkiRequest> {
+    let terms = state.areas().pki.authority(&key.environment()?, &PkiName::parse(key.get("authority")).ok()?)?.terms();
+    Some(v1::ConfigurePkiRequest {
+        issuer: Some(terms.issuer),
+        urls: Some(v1::PkiUrls { issuing: terms.issuing_urls, crl: terms.crl_urls, ocsp: terms.ocsp_urls }),
+        crl_ttl_ms: Some(terms.crl_ttl_ms),
+        crl_off: Some(terms.crl_off),
+        ..Default::default()
+    })
+}
+
+pub fn transit_key(state: &State, key: &ObjectKey) -> Option<v1::TransitKey> {
+    let (environment, name) = (key.environment()?, convert::path(key.get("name")).ok()?);
+    let shown = transit::show::key(&environment, &name, state.areas().transit.key(&environment, &name)?, 0);
+    Some(v1::TransitKey { versions: Vec::new(), ..shown })
+}

@@ -1,0 +1,152 @@
+//! Decides an edit on a copy of the state before it is submitted, to report its effect, and to stop a dry run.
+
+use super::{Asked, Caller, Done, ServiceContext};
+use futures::future::BoxFuture;
+use node_core::engine::View;
+use node_core::status::Refused;
+use node_domain::policy::Capability;
+use node_domain::{Command, Event, Head, Rejection, State};
+use parking_lot::Mutex;
+use proto::v1;
+use std::sync::Arc;
+
+const DRY_RUN: &str = "dry run: nothing was changed";
+const UNCONFIRMED: &str = "the edit needs confirmation: nothing was changed";
+
+/// The states before and after an edit.
+pub struct Transition {
+    before: Arc<View>,
+    after: Arc<View>,
+    caller: Caller,
+}
+
+impl Transition {
+    pub fn before(&self) -> &State {
+        &self.before.state
+    }
+
+    pub fn after(&self) -> &State {
+        &self.after.state
+    }
+
+    pub fn warn(&self, text: String) {
+        self.caller.warn(text);
+    }
+
+    /// Whether the caller had this capability on a system path before the edit.
+    pub fn caller_may(&self, capability: Capability, subject: &str) -> bool {
+        let asking = self.caller.token(&self.before).map(|token| self.caller.asking(&self.before, token));
+        asking.is_ok_and(|asking| self.before.state.judge(&asking, capability, None, subject).is_allowed())
+    }
+}
+
+/// Reports what differs between two states.
+pub type Describe = Box<dyn Fn(&Transition) -> v1::EditReport + Send + Sync>;
+
+/// With a call: its command is an edit whose effect is wanted. Only this process can set it.
+pub struct Edit {
+    pub options: v1::EditOptions,
+    /// For an update: the view whose object the request was merged with.
+    pub merged_with: Option<Arc<View>>,
+    pub describe: Describe,
+    pub outcome: Mutex<Option<EditOutcome>>,
+}
+
+pub enum EditOutcome {
+    Reported(Box<v1::EditReport>),
+    /// Another write came first, so the update has to be merged again.
+    Overtaken,
+}
+
+impl std::fmt::Debug for Edit {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Edit").field("options", &self.options).finish_non_exhaustive()
+    }
+}
+
+impl Edit {
+    /// Comparing every identity takes too long for a thread that serves requests.
+    async fn report(self: &Arc<Edit>, caller: &Caller, before: &Arc<View>, after: &Arc<View>) -> Result<v1::EditReport, Refused> {
+        let (edit, transition) =
+            (self.clone(), Transition { before: before.clone(), after: after.clone(), caller: caller.clone() });
+        let report = tokio::task::spawn_blocking(move || (edit.describe)(&transition)).await;
+        report.map_err(|error| Refused::fault("describing an edit", &error))
+    }
+
+    /// Why an edit with this report is not applied.
+    fn why_held(&self, report: &v1::EditReport) -> Option<&'static str> {
+        let is_unconfirmed =
+            self.options.require_confirmation && !report.risks.is_empty() && self.options.confirmation != report.confirmation;
+        self.options.dry_run.then_some(DRY_RUN).or(is_unconfirmed.then_some(UNCONFIRMED))
+    }
+
+    fn finish(&self, report: v1::EditReport, applied: bool) {
+        *self.outcome.lock() = Some(EditOutcome::Reported(Box::new(v1::EditReport { applied, ..report })));
+    }
+}
+
+impl ServiceContext {
+    /// As `decided`. An edit that is not applied is recorded as refused, and its handler gets the view that it would have led to.
+    pub(super) fn decide_edit<'a>(
+        &'a self,
+        edit: &'a Arc<Edit>,
+        caller: &'a Caller,
+        asked: &'a (dyn Asked + Sync),
+        command: Command,
+    ) -> BoxFuture<'a, Result<Result<Done, Rejection>, Refused>> {
+        Box::pin(async move {
+            let caller = &Caller { edit: None, ..caller.clone() };
+            let before = match &edit.merged_with {
+                Some(view) => view.clone(),
+                None if self.conduit.leader_is_current().await => self.view(),
+                None => self.catch_up(caller).await,
+            };
+            let preview = match self.preview(caller, &before, command.clone())? {
+                Ok(preview) => preview,
+                Err(rejection) if edit.options.dry_run => return self.decided(caller, asked, Err(rejection)).await,
+                // The leader refuses it too, with the usual record, unless the state has just changed.
+                Err(_) => return self.apply_edit(edit, caller, asked, command, (&before, None)).await,
+            };
+            let report = edit.report(caller, &before, &preview.view).await?;
+            let Some(why) = edit.why_held(&report) else {
+                return self.apply_edit(edit, caller, asked, command, (&before, Some(report))).await;
+            };
+            let recorded = self.decided(caller, asked, Err(Rejection::invalid(why))).await?;
+            if recorded.as_ref().err() != Some(&Rejection::invalid(why)) {
+                return Ok(recorded);
+            }
+            edit.finish(report, false);
+            Ok(Ok(preview))
+        })
+    }
+
+    async fn apply_edit(
+        &self,
+        edit: &Arc<Edit>,
+        caller: &Caller,
+        asked: &(dyn Asked + Sync),
+        command: Command,
+        (before, report): (&Arc<View>, Option<v1::EditReport>),
+    ) -> Result<Result<Done, Rejection>, Refused> {
+        let command = if edit.merged_with.is_some() { command.if_unchanged_since(&before.state) } else { command };
+        let decided = self.decided(caller, asked, Ok(command)).await?;
+        match (&decided, report) {
+            (Ok(_), Some(report)) => edit.finish(report, true),
+            (Ok(done), None) => edit.finish(edit.report(caller, before, &done.view).await?, true),
+            (Err(Rejection::Conflict { .. }), Some(_)) => *edit.outcome.lock() = Some(EditOutcome::Overtaken),
+            (Err(_), _) => {}
+        }
+        Ok(decided)
+    }
+
+    /// Decides and applies a command as the leader does, on a copy of `view`.
+    fn preview(&self, caller: &Caller, view: &View, command: Command) -> Result<Result<Done, Rejection>, Refused> {
+        let mut head = Head::new(view.state.clone());
+        let decided = head.decide(self.authn.clock.now(), caller.ask.clone(), caller.sending(command));
+        let (decision, answer) = decided.map_err(|misfit| Refused::fault("previewing an edit", &misfit))?;
+        if matches!(decision.events.first(), Some(Event::AnsweredAgain { .. })) {
+            caller.warn("an earlier attempt has already applied this edit, so its changes are not listed");
+        }
+        Ok(answer.map(|answer| Done { index: 0, answer, view: Arc::new(View { state: head.into_state(), chain: view.chain }) }))
+    }
+}

@@ -1,0 +1,106 @@
+//! Reports, dry runs and confirmations for the calls that edit configuration objects.
+
+use std::sync::Arc;
+
+use proto::{edits::OBJECTS, v1};
+use tonic::{Code, Status};
+
+use crate::{client::Client, error::ClientError};
+
+/// Receives the reports of a client's edits: see [`Client::with_edit_observer`].
+pub trait EditObserver: Send + Sync {
+    /// The options of each edit. By default it is applied without confirmation.
+    fn options(&self) -> v1::EditOptions {
+        v1::EditOptions::default()
+    }
+
+    /// Whether to apply an edit that needs confirmation. Otherwise the call fails with [`Code::Cancelled`].
+    fn confirm(&self, _report: &v1::EditReport) -> bool {
+        false
+    }
+
+    /// Called after an edit or a dry run.
+    fn report(&self, report: &v1::EditReport);
+}
+
+impl Client {
+    /// The same client, whose writes and deletions of configuration objects go through `Edits.Apply`. Other calls, such as writes of
+    /// secrets, are not affected, also not by a dry run. A node of an older release applies an edit without a report, and refuses a dry run.
+    #[must_use]
+    pub fn with_edit_observer(&self, observer: Arc<dyn EditObserver>) -> Client {
+        let mut client = self.clone();
+        client.edit_observer = Some(observer);
+        client
+    }
+
+    /// Changes some fields of an object, with the options of the observer if there is one.
+    ///
+    /// # Errors
+    /// When the cluster refuses, nobody answers in time, or the observer does not confirm.
+    pub async fn update_object(&self, mut request: v1::UpdateObjectRequest) -> Result<v1::EditReport, ClientError> {
+        let Some(observer) = self.edit_observer.as_deref() else { return self.edits().update(request).await };
+        let mut options = observer.options();
+        loop {
+            request.options = Some(options.clone());
+            let report = self.edits().update(request.clone()).await?;
+            if is_finished(observer, &report, &mut options)? {
+                return Ok(report);
+            }
+        }
+    }
+
+    /// The contract's name of a generated client's method, if it is an edit and this client observes those.
+    pub(crate) fn observed_edit(&self, client: &str, method: &str) -> Option<&'static str> {
+        self.edit_observer.as_ref()?;
+        let name = format!("{}.{}", client.strip_suffix("Client")?, method.replace('_', ""));
+        OBJECTS.iter().flat_map(|object| object.edits()).find(|known| known.eq_ignore_ascii_case(&name))
+    }
+
+    /// Sends an edit, and passes its encoded response to `decode`. Returns `false` if the node is too old, and nothing was done.
+    pub(crate) fn apply_edit<'a>(
+        &'a self,
+        method: &'static str,
+        payload: Vec<u8>,
+        decode: &'a mut (dyn FnMut(&[u8]) -> bool + Send),
+    ) -> futures::future::BoxFuture<'a, Result<bool, ClientError>> {
+        Box::pin(async move {
+            let Some(observer) = self.edit_observer.as_deref() else { return Ok(false) };
+            let mut options = observer.options();
+            loop {
+                let (method, payload) = (method.to_owned(), payload.clone().into());
+                let response =
+                    match self.edits().apply(v1::ApplyEditRequest { method, payload, options: Some(options.clone()) }).await {
+                        Err(error) if error.code == Code::Unimplemented && !options.dry_run && !error.outcome_unknown => {
+                            return Ok(false);
+                        }
+                        response => response?,
+                    };
+                if is_finished(observer, &response.report.unwrap_or_default(), &mut options)? {
+                    let is_decoded = decode(&response.payload);
+                    return if is_decoded {
+                        Ok(true)
+                    } else {
+                        Err(local_error(&Status::internal("the response cannot be decoded")))
+                    };
+                }
+            }
+        })
+    }
+}
+
+/// Otherwise the observer has confirmed the edit, and it is sent again with the new `options`.
+fn is_finished(observer: &dyn EditObserver, report: &v1::EditReport, options: &mut v1::EditOptions) -> Result<bool, ClientError> {
+    if report.applied || options.dry_run {
+        observer.report(report);
+        return Ok(true);
+    }
+    if !observer.confirm(report) {
+        return Err(local_error(&Status::cancelled("the edit was not confirmed, so it was not applied")));
+    }
+    options.confirmation.clone_from(&report.confirmation);
+    Ok(false)
+}
+
+fn local_error(status: &Status) -> ClientError {
+    ClientError { outcome_unknown: false, ..ClientError::from_status(status, uuid::Uuid::nil(), "", 1) }
+}
