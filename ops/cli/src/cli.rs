@@ -18,6 +18,7 @@ use storage_backup::bare_value;
 use crate::{
     advice,
     commands::{self, Command, cluster, operator},
+    edits,
     exit::{Exit, Failure},
     flag_rules::Invocation,
     foreign, help,
@@ -51,11 +52,13 @@ pub(crate) struct Cli {
     /// What `get` shows of a list.
     #[arg(skip)]
     entry: Option<Entry>,
+    #[arg(skip)]
+    edit_mode: Option<output::edits::Mode>,
 }
 
 /// The tree as it is declared, which parses every command line in the end.
 pub(crate) fn command() -> clap::Command {
-    spelling::with_standard_flags(as_people_write(Cli::command()))
+    spelling::with_standard_flags(as_people_write(edits::extend(Cli::command())))
 }
 
 /// The tree that help and completion show.
@@ -109,7 +112,12 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
     let invocation = Invocation::of(&line.tree, &matches);
     invocation.check(&line.arguments, command)?;
     let noun = matches.subcommand_name().unwrap_or_default().to_owned();
-    Ok((Cli { has_environment_flag: invocation.has_global("env"), entry: line.entry, ..Cli::from_arg_matches(&matches)? }, noun))
+    let command = match edits::Update::of(&invocation.path, invocation.command, invocation.matches) {
+        Some(update) => Command::Update(Box::new(update)),
+        None => Command::from_arg_matches(&matches)?,
+    };
+    let (globals, edit_mode) = (Globals::from_arg_matches(&matches)?, edits::mode(invocation.command, invocation.matches));
+    Ok((Cli { globals, command, has_environment_flag: invocation.has_global("env"), entry: line.entry, edit_mode }, noun))
 }
 
 /// Reads a command line in the standard spellings, after the declared tree has answered it with `declared_error`.
@@ -164,8 +172,10 @@ fn in_plain_words(text: String) -> String {
 
 /// Does what the command line asks for; `noun` is what it is about.
 pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
-    let session = session(&cli)?;
+    let mut session = session(&cli)?;
+    session.out.edits = cli.edit_mode.map(|mode| output::edits::EditLog::new(mode, session.yes, commands::is_confirmed).into());
     let done = commands::dispatch(cli.command, &session, manual_command).await;
+    let done = done.map_err(|failure| session.out.edits.as_ref().and_then(|log| log.declined()).unwrap_or(failure));
     if done.is_ok() && cli.has_environment_flag && !session.has_used_environment() {
         let can_bind = ["cert-role", "issuer", "machine", "token", "user"].contains(&noun);
         let advice = if can_bind { ". To limit tokens to an environment, use --bind-env" } else { "" };

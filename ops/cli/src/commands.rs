@@ -241,6 +241,9 @@ pub(crate) enum Command {
     /// Explain the exit codes.
     #[command(name = "exit-codes", long_about = exit::TABLE)]
     ExitCodes,
+    /// The verb `update` of any noun, which `edits` adds to the tree.
+    #[command(skip)]
+    Update(Box<crate::edits::Update>),
 }
 
 /// Does what the command says. `tree` gives the whole command line, for the manual.
@@ -307,6 +310,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Operator(command) => command.run(session).await,
         Command::Completion(command) => command.run(session),
         Command::Man(command) => command.run(session, tree()),
+        Command::Update(command) => command.run(session).await,
         Command::Version => program::version(session),
         Command::ExitCodes => session.out.text(&format!("{}\n", exit::TABLE)),
     }
@@ -314,16 +318,19 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
 
 /// Asks before what cannot be undone.
 fn confirm(session: &Session, question: &str) -> Result<(), Failure> {
-    if session.yes {
+    if session.yes || session.out.is_dry_run() {
         return Ok(());
     }
     let refused = |why: &str| Failure::usage("nothing was done", why, "pass --yes to skip the confirmation");
     if !io::stdin().is_terminal() {
         return Err(refused("confirmation is needed, but there is no terminal"));
     }
+    if is_confirmed(question)? { Ok(()) } else { Err(refused("the answer was not yes")) }
+}
+
+pub(crate) fn is_confirmed(question: &str) -> Result<bool, Failure> {
     output::to_stderr(&format!("{question} Type yes to continue:"));
-    let answer = crate::input::terminal::read_visible()?.unwrap_or_default();
-    if answer.trim() == "yes" { Ok(()) } else { Err(refused("the answer was not yes")) }
+    Ok(crate::input::terminal::read_visible()?.unwrap_or_default().trim() == "yes")
 }
 
 /// So many secrets, in words.
@@ -380,7 +387,7 @@ async fn located(session: &Session, client: &Client, text: &str) -> Result<(Stri
 }
 
 /// A path or folder of an environment that is known already. One that names another environment is refused: it would be taken for a path.
-async fn within(client: &Client, environment: &str, text: &str) -> Result<String, Failure> {
+pub(crate) async fn within(client: &Client, environment: &str, text: &str) -> Result<String, Failure> {
     match with_environment(client, text).await? {
         Some((place, _)) if place != environment => {
             let what = format!("{text} is not in {environment}");

@@ -95,9 +95,9 @@ const DEPENDENCIES: &[Dependency] = &[
 
 /// The command that a command line selects, with its arguments.
 pub(crate) struct Invocation<'a> {
-    path: Vec<&'a str>,
-    command: &'a Command,
-    matches: &'a ArgMatches,
+    pub(crate) path: Vec<&'a str>,
+    pub(crate) command: &'a Command,
+    pub(crate) matches: &'a ArgMatches,
 }
 
 impl<'a> Invocation<'a> {

@@ -14,6 +14,7 @@ mod completion;
 mod delivery;
 mod dev_session;
 mod documents;
+mod edits;
 mod exit;
 mod flag_rules;
 mod following;

@@ -2,6 +2,7 @@
 
 pub(crate) mod coverage;
 pub(crate) mod document;
+pub(crate) mod edits;
 pub(crate) mod entry;
 pub(crate) mod mask;
 pub(crate) mod page;
@@ -43,11 +44,18 @@ pub(crate) struct Output {
     pub(crate) is_terminal: bool,
     /// Narrows the answer, which is a list, to one entry.
     pub(crate) entry: Option<entry::Entry>,
+    /// Set for a command that edits objects.
+    pub(crate) edits: Option<std::sync::Arc<edits::EditLog>>,
 }
 
 impl Output {
     pub(crate) fn new(chosen: Option<Format>, quiet: bool) -> Output {
-        Output { chosen, quiet, is_terminal: io::stdout().is_terminal(), entry: None }
+        Output { chosen, quiet, is_terminal: io::stdout().is_terminal(), entry: None, edits: None }
+    }
+
+    /// Whether the command's edits are only previewed.
+    pub(crate) fn is_dry_run(&self) -> bool {
+        self.edits.as_ref().is_some_and(|log| log.mode == edits::Mode::DryRun)
     }
 
     /// The form asked for, or a table.
@@ -74,6 +82,12 @@ impl Output {
         if let Some(entry) = &self.entry {
             return entry.show(self, &serde_json::json!(answer));
         }
+        let reports = self.edits.as_ref().map(|log| log.take()).unwrap_or_default();
+        let answer = &document::WithEdits { answer, edits: reports.iter().map(edits::document).collect() };
+        let people = |out: &mut dyn Write| {
+            people(out)?;
+            self.edits.iter().filter(|_| !self.quiet || self.is_dry_run()).try_for_each(|log| log.write(out, &reports))
+        };
         self.write(people, |is_yaml| if is_yaml { document::yaml(answer) } else { document::json(answer) + "\n" })
     }
 
@@ -118,7 +132,9 @@ impl Output {
 
     /// Says that something was done: a sentence for people, a document for programs.
     pub(crate) fn done(&self, answer: &impl Serialize, sentence: &str) -> Result<(), Failure> {
-        self.show(answer, |out| if self.quiet { Ok(()) } else { writeln!(out, "{}", mask::harmless_lines(sentence)) })
+        self.show(answer, |out| {
+            if self.quiet || self.is_dry_run() { Ok(()) } else { writeln!(out, "{}", mask::harmless_lines(sentence)) }
+        })
     }
 
     /// Writes bytes as they are: no color is stripped, no newline added.

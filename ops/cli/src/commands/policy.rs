@@ -142,6 +142,18 @@ fn document_of(file: &str) -> Result<Document, Failure> {
     })
 }
 
+/// A rule of the command line as the REST API takes it.
+pub(crate) fn rule_as_json(text: &str, deny: bool, when: &[String]) -> Result<String, Failure> {
+    let rule =
+        Rule::parse_allow(text).map_err(|next| Failure::usage("cannot use the rule", format!("{text:?} is not one"), next))?;
+    let v1::Rule { environment, path, capabilities, conditions, .. } = rule.under(When::parse(when)?).message()?;
+    let mut rule = json!({ "environment": environment, "path": path, "capabilities": capabilities, "deny": deny });
+    if let Some(v1::Conditions { addresses, hours, mfa, token_age_ms_max }) = conditions {
+        rule["conditions"] = json!({ "addresses": addresses, "hours": hours, "mfa": mfa, "token_age_ms_max": token_age_ms_max });
+    }
+    Ok(rule.to_string())
+}
+
 fn proposed(name: String, rules: Vec<Rule>) -> Result<v1::Policy, Failure> {
     let rules = rules.into_iter().map(Rule::message).collect::<Result<_, _>>()?;
     Ok(v1::Policy { name, rules, ..Default::default() })

@@ -13,6 +13,15 @@ struct Document<'a, T: Serialize> {
     body: &'a T,
 }
 
+/// An answer, with the reports of the edits that led to it.
+#[derive(Serialize)]
+pub(super) struct WithEdits<'a, T: Serialize> {
+    #[serde(flatten)]
+    pub(super) answer: &'a T,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) edits: Vec<serde_json::Value>,
+}
+
 fn document<T: Serialize>(body: &T) -> Document<'_, T> {
     Document { schema: SCHEMA, body }
 }

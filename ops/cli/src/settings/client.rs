@@ -41,7 +41,8 @@ impl Session {
         let out = self.out.clone();
         let cluster = config.ca_pem.clone().unwrap_or_else(|| self.login_name().into_bytes());
         let known = timelines::known(state_home().as_deref(), &cluster);
-        Ok(Client::connect(config).await?.with_timelines(known).with_warning_handler(move |warning| out.warn(warning)))
+        let client = Client::connect(config).await?.with_timelines(known).with_warning_handler(move |warning| out.warn(warning));
+        Ok(self.out.edits.iter().fold(client, |client, log| client.with_edit_observer(log.clone())))
     }
 
     /// Whom the settings trust, as PEM.

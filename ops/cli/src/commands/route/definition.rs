@@ -94,7 +94,15 @@ impl Put {
             on_delete: self.on_delete.unwrap_or_default(),
         };
         if self.dry_run {
-            return show_plan(session, &client.routes().plan(request).await.doing(|| format!("plan route {name}"))?);
+            let plan = client.routes().plan(request.clone()).await.doing(|| format!("plan route {name}"))?;
+            // This client only previews the write. A node of an older release cannot, and has the plan alone.
+            if session.out.is_dry_run()
+                && let Err(error) = client.routes().put(request).await
+                && error.code != tonic::Code::Unimplemented
+            {
+                return Err(Failure::of_call(&format!("plan route {name}"), &error));
+            }
+            return show_plan(session, &plan);
         }
         let route = client.routes().put(request).await.doing(|| format!("write route {name}"))?;
         if self.once {
@@ -118,6 +126,8 @@ async fn migrate(session: &Session, client: &Client, route: &v1::Route, wait: Wa
     }
     let request = v1::DeleteRouteRequest { environment, name: name.clone(), remove_copies: false };
     let done = client.routes().delete(request).await.doing(|| format!("delete route {name}"))?;
+    // The route was only a means.
+    drop(session.out.edits.as_ref().map(|log| log.take()));
     status::warn(session, &settled);
     let count = settled.stores.first().map_or(0, |store| store.synced);
     let sentence = format!("{} of store {} are in Holdfast, and can be written there", secrets(count as usize), route.store);
@@ -191,9 +201,8 @@ impl Delete {
             v1::DeleteRouteRequest { environment: environment.clone(), name: name.clone(), remove_copies: self.remove_copies };
         let done = client.routes().delete(request).await.doing(|| format!("delete route {name}"))?;
         let poll = self.wait.start();
-        while done.removing
-            && let Some(status) = status::find(&client, &environment, &name).await?
-        {
+        let is_removing = done.removing && !session.out.is_dry_run();
+        while is_removing && let Some(status) = status::find(&client, &environment, &name).await? {
             let down = status
                 .stores
                 .iter()
@@ -209,7 +218,7 @@ impl Delete {
             }
             poll.pause("the removal").await?;
         }
-        if done.removing {
+        if is_removing {
             session.out.note("if a copy had to stay in the store, `holdfast alert list` says why");
         }
         session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted route {name}"))

@@ -32,16 +32,21 @@ impl Grant {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let Grant { name, grants, require_totp, no_require_totp } = self;
         let client = session.client().await?;
+        let note = |done: &str| {
+            if !session.out.is_dry_run() {
+                session.out.note(done);
+            }
+        };
         let (user, sentence) = match (grants, require_totp, no_require_totp) {
             (grants, false, false) => set_grants(&client, &name, grants.unwrap_or_default()).await?,
             (None, required, _) => set_requirement(&client, &name, required).await?,
             // In this order, a failure of the second request never leaves the new grants without the requirement.
             (Some(grants), true, _) => {
-                session.out.note(&set_requirement(&client, &name, true).await?.1);
+                note(&set_requirement(&client, &name, true).await?.1);
                 set_grants(&client, &name, grants).await?
             }
             (Some(grants), false, true) => {
-                session.out.note(&set_grants(&client, &name, grants).await?.1);
+                note(&set_grants(&client, &name, grants).await?.1);
                 set_requirement(&client, &name, false).await?
             }
         };

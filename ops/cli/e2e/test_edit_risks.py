@@ -1,0 +1,55 @@
+"""Every way to lose the last administrator, the approvers or a deny rule is reported."""
+
+from harness import Case, Cluster
+
+
+class Risks(Case):
+    def start_cluster(self):
+        cluster = Cluster(1)
+        self.addCleanup(cluster.stop)
+        return cluster
+
+    def check(self, words, *commands):
+        for command in commands:
+            with self.subTest(command):
+                risks = "\n".join(self.json(f"holdfast {command} --dry-run")["edits"][0]["risks"])
+                self.assertRegex(risks, words or "^$")
+
+    def test_each_way_to_lose_an_administrator_an_approver_or_a_deny_rule(self):
+        self.check("no administrator remains", "token revoke --self")
+        self.sh(
+            """set -e; echo 0123456789abcdef > password
+            holdfast policy put admin --allow '*:*:policies,identities'; holdfast role put admins --policy admin
+            holdfast policy put approver --allow 'production:app/*:approve'; holdfast policy put staff --allow '*:*:read'
+            holdfast policy put fence --deny 'production:*:read'; holdfast policy put author --allow '*:*:policies'
+            holdfast user create ada --role admins --password-file password; holdfast user invite eve --policy admin
+            for name in ben cat dan; do holdfast user create $name --policy staff,fence --password-file password; done
+            holdfast entity put Ada; holdfast entity link Ada ada; holdfast entity put Ben; holdfast entity link Ben ben
+            holdfast group put approvers --policy approver --member Ben
+            holdfast break-glass profile put db --requester ben --policy staff --approver cat,dan
+            holdfast token create author --policy author --orphan --ttl 1h --out author
+            holdfast token create brief --policy root --orphan --ttl 1h --out brief"""
+        )
+        self.check(None, "user disable ada", "group remove approvers Ben")
+        self.sh("holdfast token revoke --self")
+        # Neither a token that expires nor an open invitation is an administrator.
+        self.variables["HOLDFAST_TOKEN"] = self.read("brief").strip()
+        self.check(
+            "no administrator remains",
+            *(f"user {verb} ada" for verb in ("disable", "delete", "grant --policy staff", "update --bind-env staging")),
+            *("user grant ada --require-totp", "entity disable Ada", "role put admins", "role delete admins"),
+            *("policy delete admin", "policy update admin --add-deny '*:*:identities'"),
+        )
+        self.check(
+            "too few approvers remain for production",
+            *("user disable ben", "group remove approvers Ben", "group delete approvers", "entity unlink Ben ben"),
+            *("policy delete approver", "env set production --approvals 2"),
+        )
+        self.check("break-glass profile db", "user disable cat", "user delete dan")
+        self.check("deny rule of the policy fence no longer applies", "user grant cat --policy staff", "policy delete fence")
+        self.check(None, "user update cat --add-policy approver", "policy update staff --add-allow '*:*:list'")
+
+        # Without `identities`, the caller learns no names.
+        unnamed = self.json("holdfast --token-file author policy delete fence --dry-run")["edits"][0]
+        self.assertEqual([change["identities"] for change in unnamed["access"]], ["3 identities"])
+        self.assertIn("no administrator remains", self.attempt("holdfast offboard ada --revoke --yes").stderr)

@@ -1,0 +1,82 @@
+//! What all edits of configuration objects share: `--dry-run`, and a verb `update` beside each command that replaces a whole object.
+
+mod kinds;
+mod update;
+
+use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
+
+pub(crate) use self::update::Update;
+use crate::output::edits::Mode;
+
+/// The group that marks a command as an edit.
+const MARK: &str = "edit";
+const DRY_RUN: &str = "dry_run";
+
+/// Commands whose only changes are edits, so that a dry run of those changes nothing.
+const EDITS: &[(&str, &[&str])] = &[
+    ("policy", &["put", "delete"]),
+    ("role", &["put", "delete"]),
+    ("user", &["grant", "delete", "disable", "enable", "lockout"]),
+    ("user totp", &["remove"]),
+    ("machine", &["grant", "delete"]),
+    ("cert-role", &["put", "delete"]),
+    ("issuer", &["put", "delete"]),
+    ("entity", &["put", "delete", "disable", "enable", "link", "unlink", "merge"]),
+    ("group", &["put", "delete", "add", "remove"]),
+    ("pipeline", &["put", "delete"]),
+    ("break-glass profile", &["put", "delete"]),
+    ("token", &["revoke"]),
+    ("env", &["set"]),
+    ("rule", &["put", "delete"]),
+    ("alert sink", &["put", "delete"]),
+    ("audit stream", &["put", "delete"]),
+    ("audit retention", &["set", "unset"]),
+    ("connection", &["put", "delete"]),
+    ("rotate", &["schedule", "unschedule"]),
+    ("creds role", &["put", "delete"]),
+    ("store", &["put", "delete"]),
+    ("route", &["put", "delete"]),
+    ("ssh role", &["put", "delete"]),
+    ("pki role", &["put", "delete"]),
+    ("detect", &["set"]),
+    ("expiry", &["set"]),
+    ("pdca", &["set"]),
+];
+
+/// Adds `--dry-run` and `update` to the tree of commands.
+pub(crate) fn extend(mut tree: Command) -> Command {
+    for (noun, verbs) in EDITS {
+        for verb in *verbs {
+            let command = find(&mut tree, noun.split(' ').chain([*verb]));
+            *command = as_edit(std::mem::take(command));
+        }
+    }
+    for kind in kinds::KINDS {
+        let noun = find(&mut tree, kind.noun.split(' '));
+        let update = as_edit(update::command(kind, find(noun, [kind.model].into_iter())));
+        *noun = std::mem::take(noun).subcommand(update);
+    }
+    tree
+}
+
+fn find(tree: &mut Command, path: impl Iterator<Item = &'static str>) -> &mut Command {
+    path.fold(tree, |command, name| command.find_subcommand_mut(name).expect("the tables name commands that exist"))
+}
+
+fn as_edit(command: Command) -> Command {
+    let has = |id: &str| command.get_arguments().any(|argument| argument.get_id() == id);
+    let flag = Arg::new(DRY_RUN).long("dry-run").action(ArgAction::SetTrue).help("Only show what would change");
+    // A store's own schedule is not an object of ours.
+    let flag = (!has(DRY_RUN)).then(|| flag.conflicts_with_all(has("by_store").then_some("by_store")));
+    command.args(flag).group(ArgGroup::new(MARK).arg(DRY_RUN))
+}
+
+/// How the selected command reports its edits. `None` if it makes none.
+pub(crate) fn mode(command: &Command, matches: &ArgMatches) -> Option<Mode> {
+    match command.get_groups().any(|group| group.get_id() == MARK) {
+        true if matches.get_flag(DRY_RUN) => Some(Mode::DryRun),
+        true => Some(Mode::Apply),
+        // It has a preview and a report of its own.
+        false => (command.get_name() == "offboard").then_some(Mode::RisksOnly),
+    }
+}

@@ -1,0 +1,243 @@
+//! `holdfast NOUN update`: changes the named fields of an object, which the server merges with the others.
+
+use std::{collections::BTreeMap, path::Path};
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use proto_client::{Client, v1};
+use proto_text::at_home;
+use serde_json::json;
+
+use super::kinds::{Flag, Form, KINDS, Kind};
+use crate::{
+    commands::{policy, within},
+    exit::{Doing, Failure},
+    input,
+    output::time,
+    settings::Session,
+};
+
+const KEYS: [&str; 2] = ["authority", "name"];
+
+/// The verb, with the arguments of `model` under the same names.
+pub(super) fn command(kind: &Kind, model: &Command) -> Command {
+    let lent = |id: &str| model.get_arguments().find(|argument| argument.get_id() == id);
+    let keys = KEYS.into_iter().filter_map(lent).cloned();
+    let flags = kind.flags().flat_map(|flag| arguments(flag, lent(flag.0).expect("the table names flags that exist")));
+    let repeated = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Append);
+    let unset = repeated("unset").value_name("FLAG").value_delimiter(',').help("Remove what this flag has set");
+    let set = repeated("set").value_name("FIELD=VALUE").help("Set a field of the API that has no flag; repeat it for a list");
+    let has_lists = kind.flags().any(|(_, _, form)| form == Form::List);
+    let lists =
+        if has_lists { "\n\nA flag replaces its whole list; --add-FLAG and --remove-FLAG change single items." } else { "" };
+    Command::new("update")
+        .about("Change some fields, and keep all others")
+        .after_help(format!("Examples:\n  holdfast {} update {}{lists}", kind.noun, kind.example))
+        .args(keys.chain(flags).chain((kind.word != "policy").then_some(unset)).chain(kind.has_more_fields.then_some(set)))
+}
+
+/// The actions of a form, each of which has an argument.
+fn actions(form: Form) -> &'static [&'static str] {
+    match form {
+        Form::List | Form::Names => &["set", "add", "remove"],
+        Form::Entries => &["set", "remove"],
+        Form::Rules => &["add", "remove"],
+        _ => &["set"],
+    }
+}
+
+fn arguments((id, _, form): Flag, model: &Arg) -> impl Iterator<Item = Arg> {
+    // clap takes only names that live as long as the program.
+    let lasting = |text: String| -> &'static str { text.leak() };
+    actions(form).iter().map(move |action| {
+        let long = model.get_long().unwrap_or(id);
+        let argument = Arg::new(lasting(format!("{action}:{id}")));
+        let argument = match (*action, form) {
+            // An omitted flag keeps its value here, so the model's default does not apply.
+            ("set", _) => {
+                let help = model.get_help().map(ToString::to_string).unwrap_or_default();
+                let end = [" (default", "; ", ". "].into_iter().filter_map(|mark| help.find(mark)).min().unwrap_or(help.len());
+                argument.long(lasting(long.to_owned())).help(help[..end].to_owned())
+            }
+            _ => argument
+                .long(lasting(format!("{action}-{long}")))
+                .help(if *action == "add" { "Add this one" } else { "Remove this one" })
+                .hide(form == Form::List && long != "policy"),
+        };
+        if matches!(form, Form::Switch | Form::Credential) {
+            return argument.action(ArgAction::SetTrue);
+        }
+        let names = model.get_value_names().filter(|_| (*action, form) != ("remove", Form::Entries));
+        argument
+            .action(model.get_action().clone())
+            .value_name(names.and_then(<[_]>::first).cloned().unwrap_or_else(|| "NAME".into()))
+            .value_delimiter(model.get_value_delimiter())
+    })
+}
+
+/// A parsed `update`.
+pub(crate) struct Update {
+    kind: &'static Kind,
+    matches: ArgMatches,
+    /// The flags by their names, for `--unset`.
+    names: BTreeMap<String, Flag>,
+}
+
+impl Update {
+    /// `None` for any other command.
+    pub(crate) fn of(path: &[&str], command: &Command, matches: &ArgMatches) -> Option<Update> {
+        let noun = path.strip_suffix(&["update"])?.join(" ");
+        let kind = KINDS.iter().find(|kind| kind.noun == noun)?;
+        let named = |flag: Flag| {
+            let argument = command.get_arguments().find(|argument| argument.get_id().as_str() == format!("set:{}", flag.0))?;
+            Some((argument.get_long()?.to_owned(), flag))
+        };
+        Some(Update { kind, matches: matches.clone(), names: kind.flags().filter_map(named).collect() })
+    }
+
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let mut key: BTreeMap<_, _> = KEYS.into_iter().filter_map(|id| Some((id.to_owned(), self.values(id).pop()?))).collect();
+        if self.kind.is_in_environment {
+            key.insert("environment".to_owned(), session.environment()?);
+        }
+        let client = session.client().await?;
+        let mut updates = self.other_fields()?;
+        for flag in self.kind.flags() {
+            for action in actions(flag.2) {
+                updates.extend(self.updates_of(session, &client, flag, action).await?);
+            }
+        }
+        for name in self.values("unset") {
+            let field = match self.names.get(name.trim_start_matches('-')) {
+                Some(flag) => self.field(&client, *flag).await?,
+                None if self.kind.has_more_fields => name.as_str(),
+                None => {
+                    return Err(
+                        self.refusal(format!("--unset takes one of: {}", Vec::from_iter(self.names.keys().cloned()).join(", ")))
+                    );
+                }
+            };
+            if updates
+                .iter()
+                .any(|other| other.action != "unset" && format!("{}.", other.field).starts_with(&format!("{field}.")))
+            {
+                return Err(self.refusal(format!("{name} is both given and unset")));
+            }
+            updates.push(update(field, "unset", Vec::new()));
+        }
+        if updates.is_empty() {
+            return Err(self.refusal("no flag says what to change"));
+        }
+        let request = v1::UpdateObjectRequest { kind: self.kind.word.to_owned(), key, updates, options: None };
+        let report = client.update_object(request).await.doing(|| format!("update {}", self.subject()))?;
+        session
+            .out
+            .done(&json!({ "kind": report.kind, "name": self.values("name").concat() }), &format!("updated {}", self.subject()))
+    }
+
+    async fn updates_of(
+        &self,
+        session: &Session,
+        client: &Client,
+        flag: Flag,
+        action: &str,
+    ) -> Result<Vec<v1::FieldUpdate>, Failure> {
+        let (id, _, form) = flag;
+        let argument = format!("{action}:{id}");
+        let values = match form {
+            Form::Switch | Form::Credential => Vec::from_iter(self.matches.get_flag(&argument).then(|| "true".to_owned())),
+            _ => self.values(&argument),
+        };
+        let Some(first) = values.first().cloned() else { return Ok(Vec::new()) };
+        let field = self.field(client, flag).await?;
+        // Most often it is a variable that is not set, and it would drop a restriction.
+        if values.iter().any(|value| value.trim().is_empty()) {
+            return Err(self.refusal(format!("a value for {field} is empty; to remove it, use --unset")));
+        }
+        let set = |field: &str, value: &str| update(field, "set", vec![value.to_owned()]);
+        let instead = |other: &str, value: &str| {
+            (!other.is_empty()).then(|| update(other, "unset", Vec::new())).into_iter().chain([set(field, value)]).collect()
+        };
+        Ok(match form {
+            Form::Text | Form::Switch | Form::List => vec![update(field, action, values)],
+            Form::Instead(other) => instead(other, &first),
+            Form::File(other) => instead(other, &input::text(&first)?),
+            Form::Pem => vec![set(field, &input::pem_of(&at_home(Path::new(&first)))?)],
+            Form::Credential => vec![set(field, &input::secret_line("-")?)],
+            Form::Receiver => vec![set("kind", id), set(field, &first)],
+            Form::Path => vec![set(field, &within(client, &session.environment()?, &first).await?)],
+            Form::Duration => vec![set(field, &time::parse_bound_ms(&first).map_err(|why| self.refusal(why))?.to_string())],
+            Form::Names => vec![update(field, action, values.iter().map(|name| json!({ "name": name }).to_string()).collect())],
+            Form::SshUsers => vec![set("default_user", if first == "*" { "" } else { &first }), update(field, action, values)],
+            Form::HostAndPort => {
+                let (host, port) = first.rsplit_once(':').ok_or_else(|| self.refusal(format!("{first} has no port")))?;
+                vec![set(&format!("{field}.host"), host), set(&format!("{field}.port"), port)]
+            }
+            Form::Entries if action == "remove" => {
+                values.iter().map(|name| update(&format!("{field}.{name}"), "unset", Vec::new())).collect()
+            }
+            Form::Entries => {
+                let pairs = values.iter().map(|pair| self.pair(pair).map(|(name, value)| set(&format!("{field}.{name}"), value)));
+                pairs.collect::<Result<_, _>>()?
+            }
+            Form::Rules => {
+                let rules = values.iter().map(|rule| policy::rule_as_json(rule, id == "deny", &self.values("set:when")));
+                vec![update(field, action, rules.collect::<Result<_, _>>()?)]
+            }
+            Form::Conditions => Vec::new(),
+        })
+    }
+
+    /// The credential of an alert sink has another field for each kind of sink.
+    async fn field(&self, client: &Client, (_, field, form): Flag) -> Result<&'static str, Failure> {
+        if form != Form::Credential || !field.is_empty() {
+            return Ok(field);
+        }
+        let sinks =
+            client.alerts().list_sinks(v1::ListSinksRequest {}).await.doing(|| format!("update {}", self.subject()))?.sinks;
+        let stored = sinks.iter().find(|sink| sink.name == self.values("name").concat()).map(|sink| sink.kind.as_str());
+        let given = ["webhook", "smtp"].into_iter().find(|kind| !self.values(&format!("set:{kind}")).is_empty());
+        match given.or(stored) {
+            Some("smtp") => Ok("smtp.password"),
+            Some("slack") => Ok("slack.url"),
+            Some("pagerduty") => Ok("pagerduty.routing_key"),
+            // The server reports a sink that does not exist.
+            Some("webhook") | None => Ok("webhook.secret"),
+            Some(_) => Err(self.refusal("this sink has no credential")),
+        }
+    }
+
+    fn other_fields(&self) -> Result<Vec<v1::FieldUpdate>, Failure> {
+        let mut fields = BTreeMap::<String, Vec<String>>::new();
+        for pair in self.values("set") {
+            let (field, value) = self.pair(&pair)?;
+            fields.entry(field.to_owned()).or_default().push(value.to_owned());
+        }
+        Ok(fields.into_iter().map(|(field, values)| update(&field, "set", values)).collect())
+    }
+
+    fn pair<'a>(&self, text: &'a str) -> Result<(&'a str, &'a str), Failure> {
+        let pair = text.split_once('=').map(|(name, value)| (name.trim(), value));
+        pair.filter(|(name, value)| !name.is_empty() && !value.is_empty())
+            .ok_or_else(|| self.refusal(format!("{text:?} is not NAME=VALUE")))
+    }
+
+    fn values(&self, id: &str) -> Vec<String> {
+        self.matches.try_get_many::<String>(id).ok().flatten().into_iter().flatten().cloned().collect()
+    }
+
+    fn subject(&self) -> String {
+        format!("{} {}", self.kind.noun, self.values("name").concat())
+    }
+
+    fn refusal(&self, why: impl Into<String>) -> Failure {
+        Failure::usage(
+            format!("cannot update {}", self.subject()),
+            why,
+            format!("see `holdfast {} update --help`", self.kind.noun),
+        )
+    }
+}
+
+fn update(field: &str, action: &str, values: Vec<String>) -> v1::FieldUpdate {
+    v1::FieldUpdate { field: field.to_owned(), action: action.to_owned(), values }
+}

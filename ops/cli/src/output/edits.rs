@@ -1,0 +1,123 @@
+//! Collects the reports of a command's edits for its answer, and asks on a terminal before an edit with risks is applied.
+
+use std::{
+    io::{self, IsTerminal, Write},
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use proto_client::{EditObserver, v1};
+use serde_json::{Value, json};
+
+use super::{mask::harmless, to_stderr};
+use crate::exit::{Exit, Failure};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Apply,
+    DryRun,
+    /// Warn or ask, but add nothing to the answer.
+    RisksOnly,
+}
+
+pub(crate) struct EditLog {
+    pub(super) mode: Mode,
+    asks: bool,
+    ask: fn(&str) -> Result<bool, Failure>,
+    is_declined: AtomicBool,
+    reports: Mutex<Vec<v1::EditReport>>,
+}
+
+impl EditLog {
+    /// Scripts are never asked: they get a warning.
+    pub(crate) fn new(mode: Mode, skip_confirmation: bool, ask: fn(&str) -> Result<bool, Failure>) -> EditLog {
+        let asks = mode != Mode::DryRun && !skip_confirmation && io::stdin().is_terminal() && io::stderr().is_terminal();
+        EditLog { mode, asks, ask, is_declined: AtomicBool::new(false), reports: Mutex::default() }
+    }
+
+    /// The error of a command whose edit the user has declined.
+    pub(crate) fn declined(&self) -> Option<Failure> {
+        let failure = || Failure::new(Exit::Usage, "the change was not applied", "the answer was not yes");
+        self.is_declined.load(Ordering::Relaxed).then(failure)
+    }
+
+    pub(crate) fn take(&self) -> Vec<v1::EditReport> {
+        std::mem::take(&mut self.reports.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(super) fn write(&self, out: &mut dyn Write, reports: &[v1::EditReport]) -> io::Result<()> {
+        // The question has shown those with risks.
+        for report in reports.iter().filter(|report| !self.asks || report.risks.is_empty()) {
+            if !report.applied {
+                writeln!(out, "dry run: {}", heading(report))?;
+            }
+            lines(report).iter().try_for_each(|line| writeln!(out, "{line}"))?;
+        }
+        Ok(())
+    }
+}
+
+impl EditObserver for EditLog {
+    fn options(&self) -> v1::EditOptions {
+        v1::EditOptions { dry_run: self.mode == Mode::DryRun, require_confirmation: self.asks, confirmation: String::new() }
+    }
+
+    fn confirm(&self, report: &v1::EditReport) -> bool {
+        to_stderr(&format!("{}\n{}", heading(report), lines(report).join("\n")));
+        warn(report);
+        let is_confirmed = (self.ask)("Apply this change?").unwrap_or(false);
+        self.is_declined.store(!is_confirmed, Ordering::Relaxed);
+        is_confirmed
+    }
+
+    fn report(&self, report: &v1::EditReport) {
+        if !self.asks {
+            warn(report);
+        }
+        if self.mode != Mode::RisksOnly {
+            self.reports.lock().unwrap_or_else(PoisonError::into_inner).push(report.clone());
+        }
+    }
+}
+
+fn warn(report: &v1::EditReport) {
+    report.risks.iter().for_each(|risk| to_stderr(&format!("warning: {}", harmless(risk))));
+}
+
+fn heading(report: &v1::EditReport) -> String {
+    harmless(format!("this would {} {} {}", report.action, report.kind, report.name).trim_end()).to_string()
+}
+
+fn lines(report: &v1::EditReport) -> Vec<String> {
+    let mut lines: Vec<String> = report.changes.iter().map(|change| change.text.clone()).collect();
+    if lines.is_empty() && report.access.is_empty() && report.action == "update" {
+        lines.push("no field changes".to_owned());
+    }
+    for change in &report.access {
+        lines.push(format!("access of {}:", change.identities));
+        lines.extend(change.gained.iter().map(|permission| format!("  gains {permission}")));
+        lines.extend(change.lost.iter().map(|permission| format!("  loses {permission}")));
+    }
+    lines.extend((report.revoked_tokens > 0).then(|| format!("revoked tokens: {}", report.revoked_tokens)));
+    lines.extend(report.remaining.iter().map(|who| format!("remaining {who}")));
+    lines.iter().map(|line| format!("  {}", harmless(line))).collect()
+}
+
+pub(super) fn document(report: &v1::EditReport) -> Value {
+    let change = |change: &v1::FieldChange| json!({ "field": change.field, "removed": change.removed, "added": change.added });
+    let access =
+        |change: &v1::AccessChange| json!({ "identities": change.identities, "gained": change.gained, "lost": change.lost });
+    json!({
+        "kind": report.kind,
+        "name": report.name,
+        "action": report.action,
+        "applied": report.applied,
+        "changes": report.changes.iter().map(change).collect::<Vec<_>>(),
+        "access": report.access.iter().map(access).collect::<Vec<_>>(),
+        "revoked_tokens": report.revoked_tokens,
+        "remaining": report.remaining,
+        "risks": report.risks,
+    })
+}
