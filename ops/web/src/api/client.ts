@@ -3,6 +3,7 @@ import { parseExact } from "../lib/json";
 import { createStore } from "../lib/store";
 import type { Value } from "../lib/values";
 import { nodeUrl } from "./address";
+import { confirmedEdit, isEdit, type EditReport } from "./edits";
 import type { Version } from "./types";
 import { warn } from "./warnings";
 
@@ -117,13 +118,23 @@ export async function request(method: string, url: string, options: Options = {}
 /** Returns the JSON of a response of the REST API or the Vault API, and shows the warnings of every write. */
 export async function exchange<T>(method: string, url: string, options?: Options): Promise<T> {
   const response = await request(method, url, options);
-  const result = (response.status === 204 ? {} : await response.json()) as T & { warnings?: string[] };
-  if (method !== "GET" && !options?.isPreview) warn(url, result.warnings ?? []);
+  const result = (response.status === 204 ? {} : await response.json()) as T & { warnings?: string[]; edit?: EditReport };
+  if (method !== "GET" && !options?.isPreview && result.edit?.applied !== false)
+    warn(url.replace(/[?&](require_)?confirmation=.*/, ""), result.warnings ?? []);
   return result;
 }
 
-export const call = <T>(method: string, path: string, options?: Options): Promise<T> =>
-  exchange(method, `/api/v1${path}`, options);
+export function call<T>(method: string, path: string, options?: Options): Promise<T> {
+  const send = (query: string) => exchange<T & { edit?: EditReport }>(method, `/api/v1${path}${query}`, options);
+  if (!isEdit(method, path)) return send("");
+  return confirmedEdit<T>((query) =>
+    send((path.includes("?") ? "&" : "?") + query).catch((error: unknown) => {
+      // During an upgrade, a node of an older release refuses the parameter.
+      if (error instanceof ApiError && error.status === 400 && error.message.includes('confirmation"')) return send("");
+      throw error;
+    }),
+  );
+}
 
 export const get = <T>(path: string): Promise<T> => call<T>("GET", path);
 export const getAsSelf = <T>(path: string): Promise<T> => call<T>("GET", path, { asSelf: true });

@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useId } from "preact/hooks";
 import { VAULT_ENVIRONMENT } from "../api/permissions";
 import { isProduction, number } from "../lib/format";
+import { LastEdit } from "./EditReport";
 import { Icon, type IconName } from "./Icon";
 import { Command, type Tone } from "./Text";
 import { Warnings } from "./Warnings";
@@ -42,6 +43,7 @@ export function Page({ title, summary, command, environment, crumbs, actions, ch
           <div class="actions">{actions}</div>
         </header>
         <Warnings />
+        <LastEdit />
         {environment === VAULT_ENVIRONMENT && (
           <Notice tone="info" title="vault is an internal environment">
             <p>It stores the mounts, roles and settings of the Vault API. Change them with a Vault client.</p>

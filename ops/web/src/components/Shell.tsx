@@ -6,6 +6,7 @@ import { asError } from "../lib/hooks";
 import { href, route } from "../lib/router";
 import { Banners } from "./Banners";
 import { DialogHost } from "./Dialog";
+import { EditConfirmation } from "./EditReport";
 import { Icon, type IconName } from "./Icon";
 import { Person } from "./Person";
 import { toast } from "./Toast";
@@ -129,6 +130,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
         <Banners />
         {children}
         <DialogHost />
+        <EditConfirmation />
       </main>
     </div>
   );

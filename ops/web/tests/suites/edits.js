@@ -1,6 +1,7 @@
 // What a user has typed is not lost, and a form that was open for a while undoes nobody else's change.
 import assert from "node:assert/strict";
 import { cluster, scenario } from "../support/harness.js";
+import { inspect } from "../support/team.js";
 
 scenario("quick: saving a role or a machine does not restore access that was removed meanwhile", async (open) => {
   const [wide, narrow] = [{ policies: ["developer", "on-call"] }, { policies: ["developer"] }];
@@ -99,4 +100,29 @@ scenario("editing several secrets refuses an empty one, and can write one that w
   await tab.sees("Someone deleted it while you were editing");
   await tab.submit("Save 1 change on top of theirs");
   assert.equal(await cluster.read("development", "gone/key"), "new");
+});
+
+scenario("quick: a dropped restriction needs a confirmation, and an ordinary edit shows its effect", async (open) => {
+  const rule = { environment: "production", path: "orders/*", capabilities: ["read"] };
+  await cluster.api("PUT /policies/fence", { rules: [{ ...rule, deny: true }] });
+  await cluster.api("POST /machines", { name: "fenced", grants: { policies: ["orders-api", "fence"], ttl_ms: 60_000 } });
+  const held = async () => (await cluster.api("GET /machines")).machines.find(({ name }) => name === "fenced").grants.policies;
+  const tab = await open();
+  await tab.go("access/machines");
+  await tab.click("Edit fenced");
+  await tab.fill({ Policies: "orders-api" });
+  await tab.click("Save");
+  await tab.sees("A deny rule of the policy fence no longer applies to machine fenced");
+  await inspect(tab, "edit-confirmation");
+  await tab.click("Go back");
+  await tab.sees("The change was not applied");
+  assert.equal((await held()).length, 2);
+  await tab.submitRisky("Save");
+  assert.deepEqual(await held(), ["orders-api"]);
+
+  await tab.click("Edit fenced");
+  await tab.submit("Save", { Policies: "developer" });
+  await tab.page.getByText("Effect of your last edit").click();
+  await tab.sees("grants.policies: removed orders-api; added developer");
+  await inspect(tab, "edit-report");
 });

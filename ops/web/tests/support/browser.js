@@ -98,6 +98,10 @@ export async function openTab(browser, origin, options = {}) {
       await tab.click(name);
       await dialog.waitForElementState("hidden");
     },
+    /** The same for an edit that has to be confirmed. */
+    async submitRisky(name, values) {
+      await Promise.all([tab.submit(name, values), page.getByRole("button", { name: "Apply anyway" }).click()]);
+    },
     sees: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(),
     gone: (text) => page.getByText(text).first().waitFor({ state: "detached" }),
     async logIn(values, method = values.Token ? "Token" : "Password") {
