@@ -60,6 +60,7 @@ if TYPE_CHECKING:
         IncidentReport,
         PendingApproval,
     )
+    from ._edit_models import AccessChange, EditReport, FieldChange
     from ._identity_models import Entity, EntityAlias, Group, GroupAlias, Inventory, InventoryItem
     from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
     from ._policy_models import PolicyDifference, PolicyUpgrade
@@ -93,6 +94,7 @@ else:
         "_access_models",
         "_audit_models",
         "_break_glass_models",
+        "_edit_models",
         "_identity_models",
         "_pipeline_models",
         "_policy_models",
@@ -112,6 +114,7 @@ else:
 
 
 __all__ = [
+    "AccessChange",
     "AccessDeniedError",
     "AccessEntry",
     "AccessReview",
@@ -136,11 +139,13 @@ __all__ = [
     "CoverageGap",
     "Deployment",
     "DetectionRule",
+    "EditReport",
     "Entity",
     "EntityAlias",
     "EnvironmentViolationError",
     "ExpiryStatus",
     "Exposure",
+    "FieldChange",
     "Finding",
     "FindingCounts",
     "Grant",

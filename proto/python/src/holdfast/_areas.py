@@ -11,6 +11,7 @@ from ._api.audit_streams import AsyncAuditStreams
 from ._api.backups import AsyncBackups
 from ._api.break_glass import AsyncBreakGlass
 from ._api.identity import AsyncEntities, AsyncGroups
+from ._api.objects import AsyncObjects
 from ._api.offboarding import AsyncOffboarding
 from ._api.pdca import AsyncPdca
 from ._api.pipelines import AsyncPipelines
@@ -92,6 +93,12 @@ class Offboarding(Wrapper[AsyncOffboarding]):
     revoke = blocking(AsyncOffboarding.revoke)
     pause = blocking(AsyncOffboarding.pause)
     transfer = blocking(AsyncOffboarding.transfer)
+
+
+class Objects(Wrapper[AsyncObjects]):
+    """`Client.objects`."""
+
+    update = blocking(AsyncObjects.update)
 
 
 class Policies(Wrapper[AsyncPolicies]):

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from ._api.backups import AsyncBackups
     from ._api.break_glass import AsyncBreakGlass
     from ._api.identity import AsyncEntities, AsyncGroups
+    from ._api.objects import AsyncObjects
     from ._api.offboarding import AsyncOffboarding
     from ._api.pdca import AsyncPdca
     from ._api.pipelines import AsyncPipelines
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
         BreakGlass,
         Entities,
         Groups,
+        Objects,
         Offboarding,
         Pdca,
         Pipelines,
@@ -242,6 +244,13 @@ class Client(_BaseClient):
         return Offboarding(AsyncOffboarding(self._api.transport))
 
     @property
+    def objects(self) -> "Objects":
+        from ._api.objects import AsyncObjects
+        from ._areas import Objects
+
+        return Objects(AsyncObjects(self._api.transport))
+
+    @property
     def policies(self) -> "Policies":
         from ._api.policies import AsyncPolicies
         from ._areas import Policies
@@ -378,6 +387,12 @@ class AsyncClient(_BaseClient):
         from ._api.offboarding import AsyncOffboarding
 
         return AsyncOffboarding(self._api.transport)
+
+    @property
+    def objects(self) -> "AsyncObjects":
+        from ._api.objects import AsyncObjects
+
+        return AsyncObjects(self._api.transport)
 
     @property
     def policies(self) -> "AsyncPolicies":

@@ -1,0 +1,33 @@
+"""What an edit of a configuration object returns."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class FieldChange:
+    """The old and the new value of a field, or the items that a list has lost and gained."""
+
+    field: str
+    removed: list[str]
+    added: list[str]
+
+
+@dataclass(frozen=True)
+class AccessChange:
+    """Identities that gain and lose the same permissions."""
+
+    identities: str
+    gained: list[str]
+    lost: list[str]
+
+
+@dataclass(frozen=True)
+class EditReport:
+    """The effect of an edit. `risks` names dropped restrictions, and administrators or approvers who would be missing."""
+
+    applied: bool
+    changes: list[FieldChange]
+    access: list[AccessChange]
+    revoked_tokens: int
+    remaining: list[str]
+    risks: list[str]
