@@ -21,7 +21,8 @@ class ScheduleUpdates(CommandCase):
             "holdfast rotate schedule db/app --every monthly --connection crm --strategy two-users --user app --second-user green"
             " --window sat --time-zone Europe/Berlin --grace-min 2h --grace-max 3h --generate token --prefix sk_ --length 40"
         )
-        self.assertIn("through connection crm; changed: when\n", self.sh("holdfast rotate schedule db/app --every weekly"))
+        said = self.sh("holdfast rotate schedule db/app --every weekly")
+        self.assertRegex(said, r"through connection crm\n  every: changed from \w+ to weekly\n$")
         (after,) = self.json("holdfast rotate schedules")["schedules"]
         self.assertEqual({name for name in after if after[name] != before[name]} - {"updated"}, {"when", "version"})
         unset = self.json("holdfast rotate schedule db/app --every weekly --unset window,time-zone")

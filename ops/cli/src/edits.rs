@@ -9,7 +9,7 @@ pub(crate) use self::update::Update;
 use crate::output::edits::Mode;
 
 /// The group that marks a command as an edit.
-const MARK: &str = "edit";
+pub(crate) const MARK: &str = "edit";
 const DRY_RUN: &str = "dry_run";
 
 /// Commands whose only changes are edits, so that a dry run of those changes nothing.

@@ -232,10 +232,14 @@ fn every_flag_has_a_dependency_or_is_listed_as_independent() {
         .flat_map(|(command, flags)| flags.split(' ').map(move |flag| (command, flag)))
         .collect();
     let mut unlisted = Vec::new();
-    for leaf in leaves() {
+    // Each flag of a generated `update` sets a field of its own, and `--dry-run` applies to every edit.
+    let is_edit = |leaf: &Leaf| leaf.command.get_groups().any(|group| group.get_id() == crate::edits::MARK);
+    for leaf in leaves().into_iter().filter(|leaf| !(is_edit(leaf) && leaf.path.ends_with(" update"))) {
         let always = leaf.missing(&[]);
-        let has_rule =
-            |flag: &Arg| DEPENDENCIES.iter().any(|rule| rule.command == leaf.path && rule.flags.contains(&name_of(flag)));
+        let has_rule = |flag: &Arg| {
+            (is_edit(&leaf) && name_of(flag) == "dry-run")
+                || DEPENDENCIES.iter().any(|rule| rule.command == leaf.path && rule.flags.contains(&name_of(flag)))
+        };
         let has_requirement = |flag: &Arg| leaf.missing(&[written(flag, 0)]).iter().any(|required| !always.contains(required));
         let unknown =
             leaf.flags().filter(|flag| !flag.is_required_set() && !listed.contains(&(leaf.path.as_str(), name_of(flag))));

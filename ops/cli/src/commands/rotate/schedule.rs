@@ -148,12 +148,16 @@ impl Put {
         let known = client.schedules().list(request).await.doing(doing)?.schedules;
         let old = known.iter().find(|old| (&old.path, &old.folder, &old.r#type) == (&given.path, &given.folder, &given.r#type));
         let schedule = update::merged(given, old.cloned().unwrap_or_default(), &self.unset);
+        if schedule.when.is_none() {
+            let next = "give --every, --cron, --before-expiry, --after-read or --never";
+            return Err(Failure::usage(format!("cannot {}", doing()), "a new schedule must say when to rotate", next));
+        }
         if !self.unset.contains(&Setting::Connection) && old.is_none_or(|old| is_manual(old) && old.connection.is_empty()) {
             check_folder_connection(&schedule, &known)?;
         }
         let schedule = client.schedules().put(schedule).await.doing(doing)?;
         schedule.warning.iter().for_each(|warning| session.out.warn(warning));
-        session.out.done(&document(&schedule), &format!("the schedule for {name} is at {}", summary(&schedule, old)))
+        session.out.done(&document(&schedule), &format!("the schedule for {name} is at {}", summary(&schedule)))
     }
 }
 
@@ -182,28 +186,11 @@ fn check_folder_connection(schedule: &v1::Schedule, known: &[v1::Schedule]) -> R
     }
 }
 
-/// The version and main options of a schedule, and which options differ from the `old` one.
-fn summary(schedule: &v1::Schedule, old: Option<&v1::Schedule>) -> String {
-    const OPTIONS: [&str; 10] = [
-        "when",
-        "time_zone",
-        "window",
-        "strategy",
-        "grace_ms_min",
-        "grace_ms_max",
-        "connection",
-        "user",
-        "second_user",
-        "generator",
-    ];
+/// The version and main options of a schedule.
+fn summary(schedule: &v1::Schedule) -> String {
     let mut text = format!("v{}: {}, {}", schedule.version, when::words(schedule.when.as_ref()), schedule.strategy);
     if !schedule.connection.is_empty() {
         text += &format!(", through connection {}", schedule.connection);
-    }
-    if let Some(old) = old {
-        let (before, after) = (document(old), document(schedule));
-        let changed: Vec<&str> = OPTIONS.into_iter().filter(|option| before[*option] != after[*option]).collect();
-        text += &format!("; changed: {}", if changed.is_empty() { "nothing".to_owned() } else { changed.join(", ") });
     }
     text
 }

@@ -43,6 +43,7 @@ pub(super) fn merged(given: v1::Schedule, mut old: v1::Schedule, unset: &[Settin
     let keeps_max = has_grace && given.grace_ms_min <= old.grace_ms_max;
     let keeps_pair = strategy == "two-users" && (given.user.is_empty() || given.user == old.user);
     v1::Schedule {
+        when: given.when.or(old.when),
         time_zone: or(given.time_zone, old.time_zone),
         window: given.window.or(old.window),
         grace_ms_min: or(given.grace_ms_min, kept(keeps_min, old.grace_ms_min)),

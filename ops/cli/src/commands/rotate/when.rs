@@ -9,13 +9,19 @@ use crate::output::time;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 const WORDS: [&str; 4] = ["hourly", "daily", "weekly", "monthly"];
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
+/// Each of these can be changed alone.
+#[rustfmt::skip]
+const OTHER_OPTIONS: [&str; 18] = [
+    "cron", "before_expiry", "after_read", "never", "window", "strategy", "grace_min", "grace_max", "connection", "generate",
+    "length", "classes", "start", "alphabet", "ca", "names", "days", "unset",
+];
 
 /// When a secret is due, counted from its newest version.
 #[derive(Args)]
-#[group(required = true, multiple = false)]
+#[group(multiple = false)]
 pub(super) struct When {
     /// Rotate at this interval: a duration such as 36h, or hourly, daily, weekly, monthly.
-    #[arg(long, value_name = "DURATION", value_parser = every)]
+    #[arg(long, value_name = "DURATION", value_parser = every, required_unless_present_any = OTHER_OPTIONS)]
     every: Option<Due>,
     /// Rotate on a cron schedule: minute, hour, day of the month, month, day of the week.
     #[arg(long, value_name = "FIELDS")]

@@ -14,7 +14,9 @@ use crate::{
 #[command(after_help = "Examples:
   holdfast user grant ana --policy developer,on-call --ttl 8h --max-ttl 24h
   holdfast user grant bob --role operator --bind-cidr 10.0.0.0/8
-  holdfast user grant ana --require-totp")]
+  holdfast user grant ana --require-totp
+
+Limits that you omit are removed. `holdfast user update` keeps them.")]
 pub(crate) struct Grant {
     /// The name.
     name: String,
