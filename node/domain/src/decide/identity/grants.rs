@@ -62,7 +62,7 @@ pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Ve
         let (who, most) = (&token.principal, limits::OWN_LOGINS_MAX);
         let advice = match who.as_str().strip_prefix("machine/") {
             Some(name) => format!(
-                "`holdfast machine grant {name} --policy …` revokes them all; have each run revoke its own with `holdfast token revoke \
+                "`holdfast machine update {name} --policy …` revokes them all; have each run revoke its own with `holdfast token revoke \
                  --self`"
             ),
             None => "revoke some, or wait until they expire".to_owned(),

@@ -176,7 +176,7 @@ fn one_principal_does_not_use_up_the_tokens_there_may_be() {
     assert_eq!(crowded.iter().map(|(who, _)| who.as_str()).collect::<Vec<_>>(), ["machine/ci"], "somebody is told in time");
     world
         .when("nobody", machine_logs_in(ROLE_ID, [1; 32]))
-        .then_refuses("machine/ci has reached the limit of 10000 login tokens: `holdfast machine grant ci --policy …` revokes them all; have each run \
+        .then_refuses("machine/ci has reached the limit of 10000 login tokens: `holdfast machine update ci --policy …` revokes them all; have each run \
              revoke its own with `holdfast token revoke --self`")
         .when("root", create_user("ana", gives(&["root"])))
         .then_is_done()
