@@ -129,7 +129,7 @@ fn of_scan(event: &ScanEvent) -> AfterRestore<ScanEvent> {
     match event {
         E::ConsentWithdrawn(_) => reapply(event),
         E::ConsentGiven(_) => Lost,
-        E::LeakFound { .. } => Ignore,
+        E::LeakFound { .. } => Review,
     }
 }
 
@@ -159,8 +159,8 @@ fn of_audit_streams(event: &AuditStreamsEvent) -> AfterRestore<AuditStreamsEvent
     use AuditStreamsEvent as E;
     match event {
         // An intruder may have deleted a stream to go unnoticed.
-        E::Deleted { .. } | E::Put { .. } => Review,
-        E::RetentionSet { .. } | E::Application(_) => Lost,
+        E::Deleted { .. } | E::Put { .. } | E::RetentionSet { .. } => Review,
+        E::Application(_) => Lost,
         E::Delivered { .. } | E::Failed { .. } => Ignore,
     }
 }
