@@ -52,6 +52,8 @@ def test_an_administrator_sees_who_loses_what_and_who_remains(company):
     assert "approver-oidc" in change["identities"]
     assert [line.split(": ")[0] for line in report["remaining"]] == ["administrators", "approvers for production:app/*"]
     assert report["risks"] == []
+    # A group may be empty, so only its known members count.
+    assert not any("LDAP mapping" in line or "group " in line for line in report["remaining"])
 
 
 def test_an_sso_administrator_previews_a_deletion(company, contractor):

@@ -49,6 +49,21 @@ class Risks(Case):
         self.check("deny rule of the policy fence no longer applies", "user grant cat --policy staff", "policy delete fence")
         self.check(None, "user update cat --add-policy approver", "policy update staff --add-allow '*:*:list'")
 
+        self.sh(
+            """set -e; holdfast policy put office --allow 'staging:a/*:read' --when address=10.0.0.0/8,token-age=1h
+            holdfast machine create ci --policy staff --bind-cidr 10.0.0.0/8 --bind-env staging --ttl 1h --max-ttl 2h
+            holdfast rule put long --path 'a/*' --min-length 9; holdfast alert sink put log --log"""
+        )
+        new_condition = "policy update office --remove-allow 'staging:a/*:read' --add-allow 'staging:a/*:read' --when"
+        self.check(
+            "a restriction is relaxed",
+            *(f"machine update ci --{flag}" for flag in ("bind-cidr 0.0.0.0/0", "add-bind-env production", "max-ttl 9h")),
+            *(f"{new_condition} address=0.0.0.0/0,token-age=1h", "policy update office --add-allow 'staging:a/b:read'"),
+            *("rule update long --path a/b", "alert sink update log --min-severity critical"),
+        )
+        self.check("a safeguard is removed", "rule delete long", "alert sink delete log")
+        self.check(None, "machine update ci --bind-cidr 10.1.0.0/16", f"{new_condition} address=10.1.0.0/16,token-age=5m")
+
         # Without `identities`, the caller learns no names.
         unnamed = self.json("holdfast --token-file author policy delete fence --dry-run")["edits"][0]
         self.assertEqual([change["identities"] for change in unnamed["access"]], ["3 identities"])

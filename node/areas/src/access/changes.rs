@@ -104,6 +104,7 @@ pub(super) fn names(transition: &Transition, holders: &[&Holder<'_>]) -> String 
 fn label(holder: &Holder<'_>) -> String {
     match holder.source {
         Source::Token(token) => format!("token {:.8} of {}", token.accessor.to_string(), holder.name),
+        Source::Issuer(issuer) if issuer.is_directory() => format!("LDAP mapping {}", issuer.name),
         Source::Machine(machine) => format!("machine {}", machine.name),
         Source::Pipeline(pipeline) => format!("pipeline {}", pipeline.name),
         Source::Alias(alias) if !alias.is_of_group => {

@@ -2,6 +2,7 @@
 
 use super::holders::Holder;
 use super::{rules, texts};
+use ipnet::IpNet;
 use node_domain::policy::ROOT;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,20 +18,20 @@ pub(super) struct Permission {
     pub(super) capability: String,
     condition: String,
     /// The holder's token is valid only from these.
-    networks: String,
+    networks: Vec<IpNet>,
 }
 
 impl Permission {
     /// Whether this one applies wherever `other` does. In doubt it does not, so that no difference is hidden.
     fn covers(&self, other: &Permission) -> bool {
-        let is_wider = |own: &str, other: &str| own.is_empty() || own == other;
+        let is_within = |network: &IpNet| self.networks.iter().any(|own| own.contains(network));
         let has_path =
             self.path == other.path || self.path.strip_suffix('*').is_some_and(|prefix| other.path.starts_with(prefix));
         self.deny == other.deny
             && has_path
             && (self.capability == other.capability || self.capability == EVERYTHING)
-            && is_wider(&self.condition, &other.condition)
-            && is_wider(&self.networks, &other.networks)
+            && (self.condition.is_empty() || self.condition == other.condition)
+            && (self.networks.is_empty() || (!other.networks.is_empty() && other.networks.iter().all(is_within)))
     }
 
     pub(super) fn allows(&self, capability: &str) -> bool {
@@ -47,7 +48,7 @@ impl Permissions {
         let terms = &holder.token.terms;
         let all = holder.state.environments().map(|environment| &environment.about.name);
         let reachable = texts(all.filter(|name| terms.environments.is_empty() || terms.environments.contains(name)));
-        let (networks, mut permissions) = (texts(&terms.networks).join(" or "), Permissions::default());
+        let mut permissions = Permissions::default();
         for rule in rules::of_holder(holder) {
             let environments = match rule.environment.as_str() {
                 "" => vec![String::new()],
@@ -63,7 +64,7 @@ impl Permissions {
                     path: rule.path.clone(),
                     capability: capability.clone(),
                     condition: rule.condition.clone(),
-                    networks: if rule.deny { String::new() } else { networks.clone() },
+                    networks: if rule.deny { Vec::new() } else { terms.networks.clone() },
                 }));
             }
         }
@@ -76,7 +77,8 @@ impl Permissions {
             Some(others) => !others.contains(*own) && !others.iter().any(|other| other.covers(own)),
             None => !own.deny,
         };
-        self.0.values().flatten().filter(is_beyond).cloned().collect()
+        let is_implied = |own: &Permission| self.0[&own.environment].iter().any(|wider| wider.covers(own) && !own.covers(wider));
+        self.0.values().flatten().filter(is_beyond).filter(|own| !is_implied(own)).cloned().collect()
     }
 }
 
@@ -101,8 +103,12 @@ pub(super) fn describe(permissions: &[Permission], environment_count: usize, may
             _ => format!("{}:{path}", names.join(",")),
         };
         let clause = |word: &str, text: &str| if text.is_empty() { String::new() } else { format!(" {word} {text}") };
-        let cause = if deny { " (a deny rule, which overrides other rules)" } else { "" };
-        lines.insert(format!("{words} on {target}{}{}{cause}", clause("when", condition), clause("from", networks)));
+        let cause = if deny { " (because a deny rule changes)" } else { "" };
+        lines.insert(format!(
+            "{words} on {target}{}{}{cause}",
+            clause("when", condition),
+            clause("from", &texts(networks).join(" or "))
+        ));
     }
     lines.into_iter().collect()
 }

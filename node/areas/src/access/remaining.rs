@@ -9,7 +9,7 @@ use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
 use node_services::request::Transition;
 use proto::v1;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const NO_ADMINISTRATOR: &str = "no administrator remains: nobody can manage policies and identities, and a new root token needs the \
                                 seal (`holdfast operator root`)";
@@ -20,20 +20,27 @@ pub(super) fn report(
     lost: &BTreeSet<Permission>,
     report: &mut v1::EditReport,
 ) {
-    let administrators: Vec<_> = after.values().filter(|holder| is_administrator(holder)).collect();
-    if !lost.is_empty() && !administrators.is_empty() {
-        report.remaining.push(format!("administrators: {}", names(transition, &administrators)));
+    let (groups, known): (Vec<_>, Vec<_>) =
+        after.values().filter(|holder| is_administrator(holder)).partition(|holder| is_group(holder));
+    let had = |of_groups: bool| before.values().any(|holder| is_group(holder) == of_groups && is_administrator(holder));
+    match (known.is_empty(), groups.is_empty()) {
+        (false, _) if !lost.is_empty() => report.remaining.push(format!("administrators: {}", names(transition, &known))),
+        (true, true) if had(false) || had(true) => report.risks.push(NO_ADMINISTRATOR.to_owned()),
+        (true, false) if had(false) => {
+            let groups = names(transition, &groups);
+            report.risks.push(format!("no known administrator remains: only {groups}, of which no enabled member has logged in"));
+        }
+        _ => {}
     }
-    // A group may have no members at its identity provider.
-    let is_known = |holder: &Holder<'_>| is_administrator(holder) && holder.kind() != "group";
-    if administrators.is_empty() && before.values().any(is_administrator) {
-        report.risks.push(NO_ADMINISTRATOR.to_owned());
-    } else if !after.values().any(is_known) && before.values().any(is_known) {
-        let groups = names(transition, &administrators);
-        report.risks.push(format!("no known administrator remains: only {groups}, of which no enabled member has logged in"));
-    }
+    let mut approvers = Approvers::new();
     for environment in transition.after().environments().map(|environment| &environment.about.name) {
-        report_approvers(transition, (before, after), environment, lost, report);
+        find_approvers(transition, (before, after), environment, lost, &mut approvers);
+    }
+    for ((are_too_few, who), paths) in approvers {
+        match are_too_few {
+            true => report.risks.push(format!("too few approvers remain for {}: {who}", paths.join(", "))),
+            false => report.remaining.push(format!("approvers for {}: {who}", paths.join(", "))),
+        }
     }
     report_break_glass(transition, report);
 }
@@ -42,6 +49,11 @@ pub(super) fn report(
 fn is_administrator(holder: &Holder<'_>) -> bool {
     let can = |capability| holder.state.token_could(&holder.token, capability, None, "");
     can_log_in(holder) && can(Capability::Policies) && (can(Capability::Identities) || can(Capability::Tokens))
+}
+
+/// It may have no members at its identity provider. Those who have logged in are holders of their own.
+fn is_group(holder: &Holder<'_>) -> bool {
+    holder.kind() == "group" || matches!(holder.source, Source::Issuer(issuer) if issuer.is_interactive())
 }
 
 fn can_log_in(holder: &Holder<'_>) -> bool {
@@ -54,12 +66,15 @@ fn can_log_in(holder: &Holder<'_>) -> bool {
     }
 }
 
-fn report_approvers(
+/// Paths, by whether their approvers have become too few, and who they are.
+type Approvers = BTreeMap<(bool, String), Vec<String>>;
+
+fn find_approvers(
     transition: &Transition,
     (before, after): (&Holders<'_>, &Holders<'_>),
     environment: &EnvironmentName,
     lost: &BTreeSet<Permission>,
-    report: &mut v1::EditReport,
+    found: &mut Approvers,
 ) {
     let required =
         |state: &State| state.guard().settings.of(environment).approvals.max(state.rotation().of(environment).approvals);
@@ -72,11 +87,8 @@ fn report_approvers(
     for path in paths {
         let (old, new) = (approvers(before, environment, path), approvers(after, environment, path));
         let who = if new.is_empty() { "nobody".to_owned() } else { names(transition, &new) };
-        if count_people(&new) < required && count_people(&new) + was_required < count_people(&old) + required {
-            report.risks.push(format!("too few approvers remain for {environment}:{path}: {who} ({required} required)"));
-        } else {
-            report.remaining.push(format!("approvers for {environment}:{path}: {who} ({required} required)"));
-        }
+        let are_too_few = count_people(&new) < required && count_people(&new) + was_required < count_people(&old) + required;
+        found.entry((are_too_few, format!("{who} ({required} required)"))).or_default().push(format!("{environment}:{path}"));
     }
 }
 
@@ -84,7 +96,7 @@ fn approvers<'a, 'state>(holders: &'a Holders<'state>, environment: &Environment
     let path = pattern.replace(['*', '+'], "any");
     let can_approve =
         |holder: &Holder<'_>| holder.state.token_could(&holder.token, Capability::Approve, Some(environment), &path);
-    holders.values().filter(|holder| holder.kind() != "group" && can_log_in(holder) && can_approve(holder)).collect()
+    holders.values().filter(|holder| !is_group(holder) && can_log_in(holder) && can_approve(holder)).collect()
 }
 
 /// The logins of one entity are one person.

@@ -75,10 +75,9 @@ pub(super) fn text(name: &str, value: &Value) -> String {
         Value::U64(ms) if name.contains("_ms") && *ms > 0 => proto_time::duration::exact(*ms),
         Value::U64(number) => number.to_string(),
         Value::Message(rule) if rule.descriptor().name() == "Rule" => {
-            let v1::Rule { environment, path, mut capabilities, deny, .. } = rule.transcode_to().unwrap_or_default();
+            let v1::Rule { environment, path, mut capabilities, deny, conditions } = rule.transcode_to().unwrap_or_default();
             capabilities.sort();
-            let conditions =
-                rule.get_field_by_name("conditions").as_deref().and_then(Value::as_message).map(pairs).unwrap_or_default();
+            let conditions = conditions.map(conditions_text).unwrap_or_default();
             let (effect, when) = (if deny { "deny" } else { "allow" }, if conditions.is_empty() { "" } else { " when " });
             format!("{effect} {environment}:{path}:{}{when}{conditions}", capabilities.join(","))
         }
@@ -86,6 +85,15 @@ pub(super) fn text(name: &str, value: &Value) -> String {
         Value::Message(inner) => pairs(inner),
         other => format!("{other:?}"),
     }
+}
+
+/// As the command line takes them.
+fn conditions_text(v1::Conditions { addresses, hours, mfa, token_age_ms_max }: v1::Conditions) -> String {
+    let mut words = Vec::from_iter(mfa.then(|| "mfa".to_owned()));
+    words.extend(addresses.iter().map(|network| format!("address={network}")));
+    words.extend((!hours.is_empty()).then(|| format!("hours={hours}")));
+    words.extend((token_age_ms_max > 0).then(|| format!("token-age={}", proto_time::duration::exact(token_age_ms_max))));
+    words.join(",")
 }
 
 fn pairs(message: &DynamicMessage) -> String {

@@ -128,11 +128,15 @@ fn change_list(items: &mut Vec<Value>, field: &FieldDescriptor, action: &str, va
             }
         }
         "remove" => {
-            if let Some(missing) = given.iter().find(|item| position(item).is_none()) {
-                let present = if present.is_empty() { "nothing".to_owned() } else { present.join("; ") };
-                return Err(UpdateError::NoSuchItem { item: identity(missing), present });
+            let mut removed = BTreeSet::new();
+            for item in &given {
+                // A rule can be named without its conditions.
+                let conditional = format!("{} when ", identity(item));
+                let mut similar = present.iter().filter(|known| item.as_message().is_some() && known.starts_with(&conditional));
+                let found = position(item).map(|at| &present[at]).or_else(|| similar.next().filter(|_| similar.next().is_none()));
+                let listed = || if present.is_empty() { "nothing".to_owned() } else { present.join("; ") };
+                removed.insert(found.ok_or_else(|| UpdateError::NoSuchItem { item: identity(item), present: listed() })?.clone());
             }
-            let removed: BTreeSet<String> = given.iter().map(identity).collect();
             items.retain(|item| !removed.contains(&identity(item)));
         }
         _ => return Err(UpdateError::Action),

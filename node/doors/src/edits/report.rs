@@ -2,9 +2,11 @@
 
 use super::fields::{self, Field};
 use super::schema::{self, Schema, Weakened};
+use ipnet::IpNet;
+use node_domain::glob;
 use node_services::api::objects::{ObjectCatalog, ObjectKey};
 use node_services::request::{ServiceContext, Transition};
-use prost_reflect::DynamicMessage;
+use prost_reflect::{DynamicMessage, ReflectMessage};
 use proto::edits::{ObjectKind, ObjectMethods};
 use proto::v1;
 use std::collections::BTreeSet;
@@ -30,13 +32,19 @@ pub(super) fn describe(
         v1::EditReport { kind: object.word.to_owned(), name: schema.name(key), action: action.to_owned(), ..Default::default() };
     if let Some(old) = &old {
         compare(object.kind, old, new.as_ref(), &mut report);
+    } else if let Some(new) = &new {
+        compare(object.kind, &DynamicMessage::new(new.descriptor()), Some(new), &mut report);
+        // A new object had no restrictions to lose.
+        report.risks.clear();
     }
     if schema.changes_access {
         (catalog.report_access)(transition, &mut report);
         report.revoked_tokens = states[0].token_count().saturating_sub(states[1].token_count()) as u64;
     }
     if !report.risks.is_empty() {
-        report.confirmation = blake3::hash(report.risks.join("\n").as_bytes()).to_hex()[..16].to_owned();
+        // Without the identities, because tokens come and go while the user decides.
+        let confirmed = format!("{:?}", (&report.kind, &report.name, &report.changes, &report.risks));
+        report.confirmation = blake3::hash(confirmed.as_bytes()).to_hex()[..16].to_owned();
     }
     report
 }
@@ -58,7 +66,7 @@ fn compare(kind: ObjectKind, old: &DynamicMessage, new: Option<&DynamicMessage>,
     }
     match new {
         Some(new) if kind == ObjectKind::Policy => report.risks.extend(dropped_from_policy(old, new)),
-        None if schema.is_safeguard => report.risks.push(format!("the restrictions of {} are dropped", report.name)),
+        None if schema.is_safeguard => report.risks.push(format!("a safeguard is removed: {} {}", report.kind, report.name)),
         _ => {}
     }
 }
@@ -98,6 +106,9 @@ fn shown(schema: &Schema, path: &str, value: &str) -> String {
 fn is_weakened(how: Weakened, (old, new): (&Field, &Field)) -> bool {
     match how {
         Weakened::Cleared => new.items.is_empty(),
+        Weakened::Widened => admits_more(&new.items, &old.items),
+        Weakened::Narrowed => admits_more(&old.items, &new.items),
+        Weakened::Increased => new.number > old.number,
         Weakened::Set => old.items.is_empty(),
         Weakened::Shrunk => old.items.iter().any(|item| !new.items.contains(item)),
         Weakened::Raised => old.number > 0 && (new.number == 0 || new.number > old.number),
@@ -106,40 +117,48 @@ fn is_weakened(how: Weakened, (old, new): (&Field, &Field)) -> bool {
     }
 }
 
-/// Deny rules that are gone, and conditions that a new rule for the same paths lacks.
-fn dropped_from_policy(old: &DynamicMessage, new: &DynamicMessage) -> Vec<String> {
+/// Whether `one` admits something that `other` does not. An empty list admits everything.
+fn admits_more(one: &[String], other: &[String]) -> bool {
+    let covers = |wide: &String, item: &String| match (wide.parse::<IpNet>(), item.parse::<IpNet>()) {
+        (Ok(wide), Ok(item)) => wide.contains(&item),
+        _ => glob::fits(wide, item),
+    };
+    !other.is_empty() && (one.is_empty() || one.iter().any(|item| !other.iter().any(|wide| covers(wide, item))))
+}
+
+/// Deny rules that are gone, and conditions that a new rule for the same paths relaxes.
+fn dropped_from_policy(old: &DynamicMessage, new: &DynamicMessage) -> BTreeSet<String> {
     let [old, new] = [old, new].map(|policy| policy.transcode_to::<v1::Policy>().unwrap_or_default().rules);
-    let added: Vec<&v1::Rule> = new.iter().filter(|rule| !old.contains(rule)).collect();
-    let mut risks = Vec::new();
-    for rule in old.iter().filter(|rule| !new.contains(rule)) {
+    let added: Vec<&v1::Rule> = new.iter().filter(|rule| !rule.deny && !old.contains(rule)).collect();
+    let mut risks = BTreeSet::new();
+    for rule in &old {
         let target = format!("{}:{}", rule.environment, rule.path);
-        let successors =
-            added.iter().filter(|other| other.deny == rule.deny && (covers(other, rule) || (!rule.deny && covers(rule, other))));
         if rule.deny {
-            let is_kept = |other: &&v1::Rule| {
-                rule.capabilities.iter().all(|word| other.capabilities.contains(word))
-                    && (conditions(other).is_empty() || other.conditions == rule.conditions)
-            };
-            risks.extend(
-                (!successors.clone().any(is_kept)).then(|| format!("a restriction is dropped: the deny rule for {target}")),
-            );
+            let successors = || new.iter().filter(|other| other.deny && covers(other, rule) && relaxed(other, rule).is_empty());
+            let is_kept = rule.capabilities.iter().all(|word| successors().any(|other| other.capabilities.contains(word)));
+            risks.extend((!is_kept).then(|| format!("a restriction is dropped: the deny rule for {target}")));
             continue;
         }
-        let successors = successors.filter(|other| rule.capabilities.iter().any(|word| other.capabilities.contains(word)));
-        let dropped =
-            conditions(rule).into_iter().filter(|name| successors.clone().any(|other| !conditions(other).contains(name)));
-        risks.extend(dropped.map(|name| format!("a restriction is dropped: the condition {name} of the rule for {target}")));
+        let overlapping = added.iter().filter(|other| covers(other, rule) || covers(rule, other));
+        let overlapping = overlapping.filter(|other| rule.capabilities.iter().any(|word| other.capabilities.contains(word)));
+        let names = overlapping.flat_map(|other| relaxed(rule, other));
+        risks.extend(names.map(|name| format!("a restriction is relaxed: the condition {name} of the rule for {target}")));
     }
     risks
 }
 
 fn covers(wide: &v1::Rule, narrow: &v1::Rule) -> bool {
-    (wide.environment == "*" || wide.environment == narrow.environment) && node_domain::glob::fits(&wide.path, &narrow.path)
+    (wide.environment == "*" || wide.environment == narrow.environment) && glob::fits(&wide.path, &narrow.path)
 }
 
-fn conditions(rule: &v1::Rule) -> Vec<&'static str> {
-    let v1::Conditions { addresses, hours, mfa, token_age_ms_max } = rule.conditions.clone().unwrap_or_default();
-    let all =
-        [("mfa", mfa), ("address", !addresses.is_empty()), ("hours", !hours.is_empty()), ("token-age", token_age_ms_max > 0)];
-    all.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect()
+/// The conditions of `old` that need not hold where `new` applies.
+fn relaxed(old: &v1::Rule, new: &v1::Rule) -> Vec<&'static str> {
+    let [old, new] = [old, new].map(|rule| rule.conditions.clone().unwrap_or_default());
+    let all = [
+        ("mfa", old.mfa && !new.mfa),
+        ("address", admits_more(&new.addresses, &old.addresses)),
+        ("hours", !old.hours.is_empty() && old.hours != new.hours),
+        ("token-age", old.token_age_ms_max > 0 && !(1..=old.token_age_ms_max).contains(&new.token_age_ms_max)),
+    ];
+    all.into_iter().filter_map(|(name, is_relaxed)| is_relaxed.then_some(name)).collect()
 }

@@ -12,15 +12,21 @@ pub(super) enum Weakened {
     Cleared,
     /// It was empty or false.
     Set,
+    /// It is cleared, or admits something that it did not: another name, pattern or network.
+    Widened,
+    /// The reverse, for a field that selects what is protected.
+    Narrowed,
     /// A list loses an item.
     Shrunk,
     /// A maximum grows or is removed.
     Raised,
+    /// A number grows, also from 0.
+    Increased,
     Lowered,
     Becomes(&'static str),
 }
 
-use Weakened::{Becomes, Cleared, Lowered, Raised, Set, Shrunk};
+use Weakened::{Becomes, Cleared, Increased, Lowered, Narrowed, Raised, Set, Shrunk, Widened};
 
 type Fields = &'static [&'static str];
 
@@ -62,11 +68,17 @@ impl Schema {
             K::Environment => Schema { is_partial: true, ..OF_ACCESS },
             K::ValueRule => Schema { body: "rule", is_safeguard: true, ..NAMED },
             K::AlertSink => Schema {
+                is_safeguard: true,
                 credentials: &["webhook.secret", "smtp.password", "slack.url", "pagerduty.routing_key"],
                 destinations: &["webhook.url", "smtp.host", "smtp.port", "pagerduty.url"],
                 ..NAMED
             },
-            K::AuditStream => Schema { credentials: &["credential", "private_key"], destinations: &["address"], ..NAMED },
+            K::AuditStream => Schema {
+                is_safeguard: true,
+                credentials: &["credential", "private_key"],
+                destinations: &["address", "ca_pem"],
+                ..NAMED
+            },
             K::AuditRetention => Schema { key: &["environment"], ..NAMED },
             K::Connection | K::CredentialRole | K::Store | K::Route | K::SshRole => IN_ENVIRONMENT,
             K::Schedule => Schema { key: &["environment", "path", "folder", "type"], ..NAMED },
@@ -117,8 +129,8 @@ impl Schema {
     }
 }
 
-const BINDINGS: (Weakened, Fields) = (Cleared, &["grants.networks", "grants.environments"]);
-const LIFETIME: (Weakened, Fields) = (Raised, &["grants.ttl_ms"]);
+const BINDINGS: (Weakened, Fields) = (Widened, &["grants.networks", "grants.environments"]);
+const LIFETIME: (Weakened, Fields) = (Increased, &["grants.ttl_ms", "grants.ttl_ms_max"]);
 
 /// The fields of a kind that restrict something. Deny rules and the conditions of rules are compared in `report`.
 pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
@@ -127,9 +139,9 @@ pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
         K::Policy | K::Role | K::Entity | K::Group | K::Token | K::Person | K::Pdca => &[],
         K::User => &[BINDINGS, LIFETIME, (Cleared, &["requires_totp"])],
         K::Machine => &[BINDINGS, LIFETIME],
-        K::CertRole => &[BINDINGS, LIFETIME, (Cleared, &["san_globs", "common_names"])],
-        K::Issuer => &[BINDINGS, LIFETIME, (Cleared, &["bound_claims"]), (Set, &["any_subject"])],
-        K::Pipeline => &[(Cleared, &["bound_claims", "bound_cidrs"]), (Set, &["allow_pull_requests"]), (Raised, &["ttl_ms"])],
+        K::CertRole => &[BINDINGS, LIFETIME, (Widened, &["san_globs", "common_names"])],
+        K::Issuer => &[BINDINGS, LIFETIME, (Widened, &["bound_claims"]), (Set, &["any_subject"])],
+        K::Pipeline => &[(Widened, &["bound_claims", "bound_cidrs"]), (Set, &["allow_pull_requests"]), (Raised, &["ttl_ms"])],
         K::BreakGlassProfile => &[
             (Cleared, &["require_mfa", "require_signature", "reviewers"]),
             (Set, &["allow_permission_changes", "allow_lasting_credentials"]),
@@ -139,13 +151,18 @@ pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
         K::Environment => &[(Lowered, &["approvals", "emergency_approvals"])],
         K::ValueRule => &[
             (Cleared, &["regex", "json_schema"]),
-            (Set, &["type", "environment", "path"]),
+            (Narrowed, &["type", "environment", "path"]),
             (Shrunk, &["classes"]),
             (Raised, &["max_length", "ttl_ms_max"]),
             (Lowered, &["min_length"]),
             (Becomes("allow"), &["reuse"]),
         ],
-        K::AlertSink => &[(Cleared, &["webhook.secret"]), (Becomes("none"), &["smtp.tls"])],
+        K::AlertSink => &[
+            (Cleared, &["webhook.secret"]),
+            (Becomes("none"), &["smtp.tls"]),
+            (Becomes("critical"), &["least"]),
+            (Narrowed, &["kinds"]),
+        ],
         K::AuditStream => &[(Cleared, &["ca_pem"])],
         K::AuditRetention => &[(Lowered, &["keep_ms"])],
         K::Connection => &[(Cleared, &["ca_pem"]), (Set, &["tls_off"])],

@@ -40,7 +40,7 @@ fn actions(form: Form) -> &'static [&'static str] {
     match form {
         Form::List | Form::Names => &["set", "add", "remove"],
         Form::Entries => &["set", "remove"],
-        Form::Rules => &["add", "remove"],
+        Form::Rules => &["remove", "add"],
         _ => &["set"],
     }
 }
@@ -60,7 +60,11 @@ fn arguments((id, _, form): Flag, model: &Arg) -> impl Iterator<Item = Arg> {
             }
             _ => argument
                 .long(lasting(format!("{action}-{long}")))
-                .help(if *action == "add" { "Add this one" } else { "Remove this one" })
+                .help(format!(
+                    "{} this {long}{}",
+                    if *action == "add" { "Add" } else { "Remove" },
+                    if form == Form::Rules { " rule" } else { "" }
+                ))
                 .hide(form == Form::List && long != "policy"),
         };
         if matches!(form, Form::Switch | Form::Credential) {
@@ -180,7 +184,10 @@ impl Update {
                 pairs.collect::<Result<_, _>>()?
             }
             Form::Rules => {
-                let rules = values.iter().map(|rule| policy::rule_as_json(rule, id == "deny", &self.values("set:when")));
+                // Where a rule is replaced, the conditions are those of the new one.
+                let is_replaced = action == "remove" && ["add:allow", "add:deny"].iter().any(|id| !self.values(id).is_empty());
+                let when = if is_replaced { Vec::new() } else { self.values("set:when") };
+                let rules = values.iter().map(|rule| policy::rule_as_json(rule, id == "deny", &when));
                 vec![update(field, action, rules.collect::<Result<_, _>>()?)]
             }
             Form::Conditions => Vec::new(),

@@ -91,9 +91,11 @@ fn heading(report: &v1::EditReport) -> String {
 }
 
 fn lines(report: &v1::EditReport) -> Vec<String> {
-    let mut lines: Vec<String> = report.changes.iter().map(|change| change.text.clone()).collect();
+    // The user has just typed the fields of a new object.
+    let changes = report.changes.iter().filter(|_| !report.applied || report.action != "create");
+    let mut lines: Vec<String> = changes.map(|change| change.text.clone()).collect();
     if lines.is_empty() && report.access.is_empty() && report.action == "update" {
-        lines.push("no field changes".to_owned());
+        lines.push("all fields stay as they were".to_owned());
     }
     for change in &report.access {
         lines.push(format!("access of {}:", change.identities));

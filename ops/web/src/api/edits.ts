@@ -2,8 +2,7 @@
 import { createStore } from "../lib/store";
 
 export interface EditReport {
-  kind: string;
-  name: string;
+  action: string;
   applied: boolean;
   changes: { text: string }[];
   access: { identities: string; gained: string[]; lost: string[] }[];

@@ -21,7 +21,7 @@ function Changes({ report }: { report: EditReport }) {
 export function LastEdit() {
   const report = lastEdit.use();
   const [isOpen, setOpen] = useState(false);
-  if (!report || report.changes.length + report.access.length === 0) return null;
+  if (!report || (report.action === "create" ? 0 : report.changes.length) + report.access.length === 0) return null;
   return (
     <details class="notice" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>Effect of your last edit</summary>

@@ -145,7 +145,7 @@ scenario("a stream is created, shows its failure and lag, catches up, and is del
   await eventually(() => received.join().includes("streamed/key"));
   assert.deepEqual(await find(credential), []);
   await tab.click("Delete siem");
-  await tab.submit("Delete");
+  await tab.submitRisky("Delete");
   await tab.sees("No streams yet");
   receiver.close().closeAllConnections();
 
