@@ -17,8 +17,7 @@ use storage_backup::bare_value;
 
 use crate::{
     advice,
-    commands::{self, Command, cluster, operator},
-    edits,
+    commands::{self, Command, cluster, edits, operator},
     exit::{Exit, Failure},
     flag_rules::Invocation,
     foreign, help,

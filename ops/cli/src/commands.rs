@@ -13,6 +13,7 @@ pub(crate) mod connection;
 pub(crate) mod creds;
 pub(crate) mod detect;
 pub(crate) mod drill;
+pub(crate) mod edits;
 pub(crate) mod entity;
 pub(crate) mod environment;
 pub(crate) mod expiry;
@@ -243,7 +244,7 @@ pub(crate) enum Command {
     ExitCodes,
     /// The verb `update` of any noun, which `edits` adds to the tree.
     #[command(skip)]
-    Update(Box<crate::edits::Update>),
+    Update(Box<edits::Update>),
 }
 
 /// Does what the command says. `tree` gives the whole command line, for the manual.
@@ -387,7 +388,7 @@ async fn located(session: &Session, client: &Client, text: &str) -> Result<(Stri
 }
 
 /// A path or folder of an environment that is known already. One that names another environment is refused: it would be taken for a path.
-pub(crate) async fn within(client: &Client, environment: &str, text: &str) -> Result<String, Failure> {
+async fn within(client: &Client, environment: &str, text: &str) -> Result<String, Failure> {
     match with_environment(client, text).await? {
         Some((place, _)) if place != environment => {
             let what = format!("{text} is not in {environment}");

@@ -14,7 +14,6 @@ mod completion;
 mod delivery;
 mod dev_session;
 mod documents;
-mod edits;
 mod exit;
 mod flag_rules;
 mod following;

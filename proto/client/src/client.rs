@@ -1,5 +1,7 @@
 //! The client: its nodes, and the loop that asks them in turn.
 
+mod edits;
+
 use std::{
     fmt,
     sync::{Arc, Mutex, PoisonError},
@@ -17,6 +19,7 @@ use tonic::{
 };
 use uuid::Uuid;
 
+pub use self::edits::EditObserver;
 use crate::{
     config::{BULK_ANSWER, BULK_BYTES, ClientConfig, ConfigError, Token},
     connecting::{Link, Way},
@@ -44,7 +47,7 @@ pub struct Client {
     attempt_timeout: Duration,
     request_id: Option<Uuid>,
     on_warning: Option<WarningHandler>,
-    pub(crate) edit_observer: Option<Arc<dyn crate::EditObserver>>,
+    edit_observer: Option<Arc<dyn EditObserver>>,
 }
 
 type WarningHandler = Arc<dyn Fn(&str) + Send + Sync>;

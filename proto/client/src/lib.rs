@@ -26,7 +26,6 @@
 mod client;
 mod config;
 mod connecting;
-mod edits;
 mod error;
 mod names;
 mod node_choice;
@@ -42,9 +41,8 @@ mod words;
 pub use proto::{Timeline, v1};
 
 pub use crate::{
-    client::{Client, Credentials, Service},
+    client::{Client, Credentials, EditObserver, Service},
     config::{ClientConfig, ConfigError, Identity, Token},
-    edits::EditObserver,
     error::ClientError,
     services::*,
     streams::{Answers, ReadStream},

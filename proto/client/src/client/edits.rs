@@ -28,9 +28,7 @@ impl Client {
     /// secrets, are not affected, also not by a dry run. A node of an older release applies an edit without a report, and refuses a dry run.
     #[must_use]
     pub fn with_edit_observer(&self, observer: Arc<dyn EditObserver>) -> Client {
-        let mut client = self.clone();
-        client.edit_observer = Some(observer);
-        client
+        Client { edit_observer: Some(observer), ..self.clone() }
     }
 
     /// Changes some fields of an object, with the options of the observer if there is one.
