@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::{
     commands::offboard,
     commands::within,
-    exit::{Doing, Exit, Failure},
+    exit::{Cause, Doing, Exit, Failure},
     input,
     output::{mask, table, time},
     settings::Session,
@@ -185,8 +185,9 @@ impl Put {
         let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
         let store = client.stores().put(request).await.doing(|| format!("write store {name}"));
-        let store =
-            store.map_err(|failure| if failure.exit == Exit::NotFound { failure.next(NO_CREDENTIAL) } else { failure })?;
+        let store = store.map_err(|failure| {
+            failure.next_for(&Cause::Missing("the-secret-with-the-credential-of-store".to_owned()), NO_CREDENTIAL)
+        })?;
         let next = format!("`holdfast store check {name} -e {}` tests the login", store.environment);
         session.out.done(&document(&store), &format!("wrote store {name} at {}; {next}", store.address))
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::status;
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{Cause, Doing, Failure},
     input,
     output::{mask::harmless, people, table, time},
     settings::Session,
@@ -122,10 +122,7 @@ impl Put {
             allow_permission_changes: self.allow_permission_changes,
             allow_lasting_credentials: self.allow_lasting_credentials,
         };
-        let profile = client.break_glass().put_profile(message).await.doing(|| what).map_err(|failure| match failure.exit {
-            Exit::NotFound => failure.next("`holdfast policy list`, `role list` and `user list` show what exists"),
-            _ => failure,
-        })?;
+        let profile = client.break_glass().put_profile(message).await.doing(|| what)?;
         profile.warnings.iter().for_each(|warning| session.out.warn(warning));
         let sentence = format!(
             "the profile {0} is at v{1}: {2} for up to {3}, after approval by {4}\n{5}\n\nRehearse it as a requester:\n  holdfast break-glass drill {0} --wait",
@@ -174,10 +171,10 @@ pub(super) async fn fetch_all(client: &Client) -> Result<v1::ListBreakGlassProfi
 }
 
 pub(super) fn with_advice(failure: Failure) -> Failure {
-    match failure.exit {
-        Exit::NotFound => failure.next("`holdfast break-glass profile list` shows the profiles that you can use"),
-        _ => failure,
-    }
+    failure.next_for(
+        &Cause::Missing("break-glass-profile".to_owned()),
+        "`holdfast break-glass profile list` shows the profiles that you can use",
+    )
 }
 
 fn threshold(profile: &v1::BreakGlassProfile) -> String {

@@ -6,7 +6,7 @@ use proto_client::v1;
 use super::{Expect, metadata::Changes, wrote};
 use crate::{
     commands::{audit, located, rotate},
-    exit::{Doing, Exit, Failure},
+    exit::{Cause, Doing, Exit, Failure},
     input,
     output::time,
     settings::Session,
@@ -55,11 +55,9 @@ impl Create {
             expect: Expect { if_absent: true, if_version: None }.message(),
             metadata: self.metadata.message(),
         };
-        let answer =
-            client.secrets().put(request).await.doing(|| format!("create {path}")).map_err(|failure| match failure.exit {
-                Exit::Conflict => failure.next(format!("`holdfast put {path}` adds a version to a secret that exists")),
-                _ => failure,
-            })?;
+        let answer = client.secrets().put(request).await.doing(|| format!("create {path}")).map_err(|failure| {
+            failure.next_for(&Cause::SecretVersion, format!("`holdfast put {path}` adds a version to a secret that exists"))
+        })?;
         wrote(session, &path, &environment, &answer)
     }
 }
