@@ -98,6 +98,8 @@ def test_share_a_value_between_services(dev):
 
 def test_the_compose_guide_delivers_exact_values(dev):
     tool = subprocess.run([REPOSITORY / "cluster-tests/testkit/install.sh", "compose"], stdout=subprocess.PIPE, text=True)
+    if tool.returncode == 3:
+        pytest.skip("NOT CHECKED: the guide for Compose, which needs micromamba")
     require(["Docker Compose"] if tool.returncode else [])
     dev.put(AWKWARD)
     # `config` resolves the files as `up` does, and needs no Docker engine.
