@@ -46,10 +46,12 @@ pub const STANDBY_LEVEL: u32 = 11;
 pub const PEOPLE_LEVEL: u32 = 12;
 /// From this feature level on, a rotation target can issue the new value.
 pub const ISSUING_LEVEL: u32 = PEOPLE_LEVEL;
+/// From this feature level on, environments can be deleted, and a new TTL never applies to existing versions.
+pub const LIFECYCLE_LEVEL: u32 = 13;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 12;
+pub const NEWEST_LEVEL: u32 = 13;
 
 impl Operation {
     /// Whether it is a look at the journal.
@@ -96,7 +98,8 @@ impl Operation {
             670..750 => CONTROLS_LEVEL,
             750..860 => RECOVERY_LEVEL,
             860..880 => STANDBY_LEVEL,
-            880.. => NEWEST_LEVEL,
+            880..900 => PEOPLE_LEVEL,
+            900.. => NEWEST_LEVEL,
             _ => 0,
         }
     }
