@@ -7,6 +7,7 @@ pub use stored_about::StoredAbout;
 
 use crate::ids::{PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use crate::limits;
+use crate::operation::LIFECYCLE_LEVEL;
 use crate::record::Summand;
 use crate::rejection::Rejection;
 use sealed::SealRef;
@@ -290,6 +291,10 @@ impl About {
 /// So much later ends a version whose length somebody chose and a type has, too: what is chosen later does not make one the other.
 const CHOSEN_US: u64 = 999;
 
+/// A due date is moved to this much before the end of its period when the secret gets a TTL of the same length. No decision has enough
+/// records to produce that distance by itself.
+const DUE_ONLY_US: u64 = 999;
+
 fn is_validity_of_type(ms: u64) -> bool {
     SecretType::ALL.iter().any(|kind| kind.validity_ms() == Some(ms))
 }
@@ -313,7 +318,23 @@ impl Secret {
         let (Some(expires), Some(chosen_ms)) = (version.expires, self.about.ttl_ms) else { return true };
         let lasts_us = expires.0.saturating_sub(version.created.0);
         let lasts_ms = lasts_us.div_ceil(1000);
-        lasts_ms != chosen_ms && is_validity_of_type(lasts_ms)
+        // The earliest builds stored a TTL without `CHOSEN_US`, so an unmarked version of exactly that length expires.
+        is_validity_of_type(lasts_ms) && (lasts_ms != chosen_ms || lasts_us + DUE_ONLY_US == lasts_ms * 1000)
+    }
+
+    /// Changes the metadata, at the cluster's feature level. A new TTL does not turn the due dates of existing versions into expiry dates.
+    pub(crate) fn change_metadata(&mut self, change: &AboutChange, level: u32) {
+        let is_ambiguous = |ms: &u64| level >= LIFECYCLE_LEVEL && is_validity_of_type(*ms) && self.about.ttl_ms != Some(*ms);
+        if let Some(ttl_ms) = change.ttl_ms.filter(is_ambiguous) {
+            for version in &mut self.versions {
+                let end = version.created.plus_ms(ttl_ms);
+                let marked = Stamp(end.0 - DUE_ONLY_US);
+                if version.expires.is_some_and(|due| (marked..=end).contains(&due)) {
+                    version.expires = Some(marked);
+                }
+            }
+        }
+        self.about.change(change);
     }
 
     /// The version with this number.

@@ -133,7 +133,7 @@ impl State {
                 self.rotation.finish(environment, (*secret, *run), *version, stamp, &mut self.digest)
             }
             Event::SecretMetadataChanged { environment, path, about, .. } => self.with_secret(environment, path, |secret| {
-                secret.about.change(about);
+                secret.change_metadata(about, at.level);
                 secret.updated = stamp;
                 Ok(())
             }),
@@ -317,7 +317,7 @@ impl State {
             self.mount_index.note_change(environment, path);
             return Ok(());
         }
-        let writer = self.areas.entities.all_logins_of(&added.created_by);
+        let (writer, level) = (self.areas.entities.all_logins_of(&added.created_by), self.members.level());
         self.with_secret(environment, path, |secret| {
             if secret.id != *id || *version != first.max(secret.newest + 1) {
                 return Err("its version is not the next of its secret");
@@ -325,7 +325,7 @@ impl State {
             let skips_numbers = *version > secret.newest + 1;
             secret.newest = *version;
             secret.updated = stamp;
-            secret.about.change(about);
+            secret.change_metadata(about, level);
             // Doubling would leave half of the largest part of a secret unused.
             secret.versions.reserve_exact(1);
             secret.versions.push(added);

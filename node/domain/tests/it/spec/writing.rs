@@ -191,6 +191,23 @@ fn a_date_of_rotation_stays_one_when_a_length_is_chosen_later() {
 }
 
 #[test]
+fn a_ttl_equal_to_the_period_of_the_type_expires_only_later_versions() {
+    use node_domain::operation::LIFECYCLE_LEVEL;
+    for (kind, period_ms) in SecretType::ALL.into_iter().filter_map(|kind| Some((kind, kind.validity_ms()?))) {
+        for set_ttl in [set_metadata, put_about] {
+            // Older members apply the same records, so below the level the state must be theirs.
+            for (level, is_readable) in [(LIFECYCLE_LEVEL, true), (LIFECYCLE_LEVEL - 1, false)] {
+                let world = given([members::all_understand(level), done(put_about("a", of_type(kind)))]);
+                let world = world.and(done(set_ttl("a", valid_for_ms(period_ms)))).and(done(put("a")));
+                let asked = world.and(later_ms(period_ms + DAY_MS)).when("root", read_version("a", 1));
+                assert_eq!(asked.answer.is_ok(), is_readable, "{kind:?} at level {level}");
+                asked.when("root", read("a")).then_fails_with("expired");
+            }
+        }
+    }
+}
+
+#[test]
 fn an_end_that_was_chosen_stays_one_when_another_is_chosen_later() {
     for days in [1, 30, 90, 365] {
         let chosen = AboutChange { ttl_ms: Some(days * DAY_MS), ..of_type(SecretType::Password) };
