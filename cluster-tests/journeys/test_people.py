@@ -190,6 +190,9 @@ def test_a_rule_with_mfa_applies_only_to_a_login_with_a_second_factor(company, p
     read(company, keyholder, "door", DENIED)
     match people.method:
         case "password":
+            allow = f"holdfast user grant {keyholder.name} --require-totp"
+            assert allow in company.sh(keyholder.name, f"! holdfast user totp enrol {keyholder.name} 2>&1")
+            company.sh("ada", allow)
             uri = company.json(keyholder.name, f"holdfast user totp enrol {keyholder.name}")["uri"]
             company.sh(keyholder.name, f"holdfast user totp confirm {keyholder.name} {totp_code(uri)}")
             company.sh(keyholder.name, f"{company.login_command(keyholder.name)} --code {totp_code(uri, steps_ahead=1)}")

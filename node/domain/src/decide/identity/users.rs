@@ -124,6 +124,8 @@ impl Desk<'_> {
         if self.own_user(&name).is_none() {
             // Whoever chooses the second factor of another has half of what logs him in.
             self.check_giving(&user.grants, Some(&user_principal(&name)))?;
+        } else if user.totp.is_none() && !user.requires_totp {
+            self.check_first_factor(user)?;
         }
         if user.totp.is_some() && !self.token.mfa {
             return Err(Rejection::invalid(format!(
@@ -135,6 +137,28 @@ impl Desk<'_> {
         }
         let digest = *blake3::hash(&sealed).as_bytes();
         done(IdentityEvent::TotpEnrolled { name, sealed, digest, recovery })
+    }
+
+    /// Where a second factor unlocks something, a stolen password must not be enough to enrol one. An administrator allows the enrolment by
+    /// requiring the factor, which also stops further logins with the password alone.
+    fn check_first_factor(&self, user: &User) -> Result<(), Rejection> {
+        let (state, token, name) = (self.state, self.token, &user.name);
+        let of_roles = token.roles.iter().filter_map(|role| state.role(role)).flat_map(|role| &role.policies);
+        let inherited = state.policies_by_entity(token);
+        let policy = state.policies_needing_mfa(token.policies.iter().chain(of_roles).chain(&inherited)).next();
+        let unlocked = match (policy, state.profile_needing_mfa(token)) {
+            (Some(policy), _) => format!("the policy {policy}"),
+            (None, Some(profile)) => format!("the break-glass profile {}", profile.name),
+            (None, None) => return Ok(()),
+        };
+        // Such an administrator could as well create another user with these grants.
+        let as_administrator = self.user_to_change(name).and_then(|_| self.check_giving(&user.grants, Some(&token.principal)));
+        as_administrator.map_err(|denial| {
+            denial.because(&format!(
+                "; {unlocked} requires a second factor, so a password alone cannot enrol one. Stay logged in, ask an administrator to \
+                 run `holdfast user grant {name} --require-totp`, and enrol again"
+            ))
+        })
     }
 
     pub(super) fn confirm_totp(&self, name: IdentityName, digest: [u8; 32], steps: &[u64]) -> Decided {

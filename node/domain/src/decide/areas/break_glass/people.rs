@@ -45,6 +45,18 @@ impl State {
         steps.into_iter().filter_map(|(step, is_allowed)| is_allowed.then_some(step)).collect()
     }
 
+    /// A profile in which the holder of this token could act only with a second factor.
+    pub(crate) fn profile_needing_mfa(&self, token: &Token) -> Option<&Arc<Profile>> {
+        let mut strict = self.areas.break_glass.profiles().filter(|profile| profile.require_mfa);
+        strict.find(|profile| {
+            profile.is_approver_or_reviewer(&token.principal)
+                || profile.requesters.iter().any(|requester| match requester {
+                    Requester::Person(name) => *name == token.principal,
+                    Requester::Role(role) => token.roles.contains(role),
+                })
+        })
+    }
+
     fn oversees(&self, asking: &Asking<'_>, profile: &Profile) -> bool {
         let path = profile_path(profile.name.as_str());
         let may = |capability| self.authorize(asking, capability, None, path.as_str()).is_ok();

@@ -155,6 +155,23 @@ fn a_user_of_whom_a_second_factor_is_required_later_can_enrol_in_their_session_b
 }
 
 #[test]
+fn a_password_alone_cannot_enrol_the_second_factor_that_a_policy_requires() {
+    let mut strict = rule("read", "*");
+    strict.conditions.mfa = true;
+    for grants in [gives(&["strict"]), Grants { roles: vec![role("on-call")], ..gives(&[]) }] {
+        let mut world = given([members::all_understand(PEOPLE_LEVEL)]);
+        world.establish_all([
+            put_policy("strict", vec![strict.clone()]),
+            put_role("on-call", &["strict"]),
+            create_user("ana", grants),
+        ]);
+        let asked = world.when("nobody", with_password("ana")).when("ana", enrol("ana"));
+        let world = asked.then_fails_with("the policy strict requires a second factor").and(done(require_totp(true)));
+        world.when("ana", enrol("ana")).when("ana", confirm("ana", 0)).then_is_done();
+    }
+}
+
+#[test]
 fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
     let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).and(granted("eve", "identities", "*"));
     let world = world.when("eve", require_totp(true)).then_is_done();
