@@ -79,8 +79,7 @@ pub fn open_local(config: &Config, ambient: &Ambient, unsealed: Unsealed) -> Res
     }
     let identity_key = unsealed.ring.identity().duplicate();
     let sealing = Arc::new(Sealing::new(cluster, unsealed.ring.duplicate(), ambient.entropy.clone()));
-    let path = config.seal.file.clone();
-    let custody = Custody::new(ambient.disk.clone(), path, ambient.entropy.clone(), sealing.clone(), unsealed);
+    let custody = Custody::new(ambient.disk.clone(), &config.seal, ambient.entropy.clone(), sealing.clone(), unsealed);
     let storage_key = identity.storage_key.duplicate();
     Ok(Local { identity, lock, owner, sealing, identity_key, storage_key, custody: Arc::new(custody) })
 }

@@ -1,4 +1,4 @@
-//! Tests regularly that each KMS key still opens the seal file.
+//! Tests regularly that each KMS key, or the key file, still opens the seal file.
 //!
 //! A running node needs no KMS, so a deleted key would otherwise be noticed at the next restart or restore, when it is too late to
 //! rekey. Every node tests for itself, because credentials and networks differ.
@@ -8,6 +8,7 @@ mod metrics;
 use crate::feature::{BackgroundTask, Feature, FeatureContext, NodeParts};
 use node_core::seal::SealDesk;
 use node_core::seal::kms::Keeper;
+use node_core::seal::unsealing::{Hindrance, open_by_key_file};
 use node_domain::State;
 use node_domain::ids::Stamp;
 use node_services::counted::Metric;
@@ -17,7 +18,7 @@ use parking_lot::Mutex;
 use proto_time::Backoff;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
-use storage_crypto::SealFile;
+use storage_crypto::{SealFile, SealKind};
 use tokio::time::Instant;
 
 const NAME: &str = "seals";
@@ -69,9 +70,11 @@ impl SealMonitor {
             }
             let (indicator, failures) = check(desk.keeper(), &file).await;
             metrics::set_failing(failures.len());
-            *self.indicator.lock() = indicator;
+            let outdated = check_key_file(desk.keeper(), &file).await;
+            let has_passed = failures.is_empty() && outdated.is_none();
+            *self.indicator.lock() = outdated.or(indicator);
             let interval = desk.keeper().config().check_every_ms.map_or(CHECK_INTERVAL, Duration::from_millis);
-            if failures.is_empty() {
+            if has_passed {
                 (due, retry) = (Instant::now() + interval, RETRY);
             } else {
                 due = Instant::now() + interval.min(retry.next_delay());
@@ -79,6 +82,19 @@ impl SealMonitor {
             generation = file.generation();
         }
     }
+}
+
+/// A wrong key stops the next start, unless a KMS key opens the seal. Without a key file, the node waits to be unsealed.
+async fn check_key_file(keeper: &Keeper, file: &SealFile) -> Option<Indicator> {
+    if file.kind() != SealKind::KeyFile || file.has_kms() {
+        return None;
+    }
+    let (path, file) = (keeper.config().key_file.clone(), file.clone());
+    let Ok(Err(Hindrance::Wrong(why))) = raft::offload(move || open_by_key_file(&path, &file)).await else { return None };
+    Some(
+        warn(NAME, "seal.key_file does not open the seal: copy the current key there before this node restarts".to_owned())
+            .because(why),
+    )
 }
 
 /// A node whose own key works does not test those of other regions, which it may be unable to reach.

@@ -4,6 +4,8 @@
 //! The rules that keep two leaders from tearing the ring apart: a generation is taken once and only upwards; a version of the root key
 //! never means two keys; and no version that something needs is dropped. See `ops/docs/develop/decisions/0010-keys.md`.
 
+use super::key_file;
+use crate::config::SealConfig;
 use crate::engine::Sealing;
 use node_domain::keys::SealAbout;
 use parking_lot::Mutex;
@@ -56,14 +58,22 @@ pub enum CustodyError {
 pub struct Custody {
     disk: Arc<dyn Disk>,
     path: PathBuf,
+    key_file: PathBuf,
     entropy: Arc<dyn Entropy>,
     sealing: Arc<Sealing>,
     held: Mutex<Unsealed>,
 }
 
 impl Custody {
-    pub fn new(disk: Arc<dyn Disk>, path: PathBuf, entropy: Arc<dyn Entropy>, sealing: Arc<Sealing>, held: Unsealed) -> Custody {
-        Custody { disk, path, entropy, sealing, held: Mutex::new(held) }
+    pub fn new(
+        disk: Arc<dyn Disk>,
+        config: &SealConfig,
+        entropy: Arc<dyn Entropy>,
+        sealing: Arc<Sealing>,
+        held: Unsealed,
+    ) -> Custody {
+        key_file::commit(&*disk, &config.key_file, &held.file);
+        Custody { disk, path: config.file.clone(), key_file: config.key_file.clone(), entropy, sealing, held: Mutex::new(held) }
     }
 
     /// The same once more, for a node that starts again.
@@ -171,8 +181,10 @@ impl Custody {
     }
 
     fn keep(&self, held: &mut Unsealed, file: SealFile, key: SealKey, ring: Ring) -> Result<u64, CustodyError> {
+        key_file::stage(&*self.disk, &self.key_file, &held.file, &key);
         let written = storage::disk::replace(&*self.disk, &self.path, &file.to_json());
         written.map_err(|cause| CustodyError::Write { path: self.path.display().to_string(), cause })?;
+        key_file::commit(&*self.disk, &self.key_file, &file);
         let generation = file.generation();
         tracing::info!(generation, kind = %file.kind(), roots = ?ring.versions().collect::<Vec<_>>(), "the seal file has a new generation");
         self.sealing.replace_ring(ring.duplicate());

@@ -9,6 +9,7 @@ pub(crate) mod custody;
 pub mod desk;
 mod founding;
 pub(crate) mod gathering;
+mod key_file;
 pub mod kms;
 mod kms_clients;
 mod new_seal;

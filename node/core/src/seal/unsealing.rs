@@ -3,7 +3,7 @@
 use super::custody::Unsealed;
 use super::desk::read_seal;
 use super::kms::Keeper;
-use super::phases;
+use super::{key_file, phases};
 use crate::ambient::Ambient;
 use crate::config::{Config, SealConfig, text};
 use storage_crypto::seal_file::{SealFile, SealKind};
@@ -80,8 +80,13 @@ pub async fn by_key_file(config: &Config, file: &SealFile) -> Option<Result<Unse
     Some(opened.unwrap_or_else(|error| Err(Hindrance::Wrong(error.to_string()))))
 }
 
-/// The seal opened by the key in the file at `path`.
+/// The seal opened by the key in the file at `path`, or by the one that an interrupted rekey has staged beside it.
 pub fn open_by_key_file(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
+    let by_staged = || open_with_key_at(&key_file::staged(path).ok()?, file).ok();
+    open_with_key_at(path, file).or_else(|why| by_staged().ok_or(why))
+}
+
+pub(super) fn open_with_key_at(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
     let text = text::read(path).map_err(|error| {
         let why = format!("setting seal.key_file: read {}: {error}", path.display());
         if error.kind() == std::io::ErrorKind::NotFound { Hindrance::Missing(why) } else { Hindrance::Wrong(why) }

@@ -83,7 +83,7 @@ impl Rekey {
             without_proof: self.no_verify && proof.is_empty(),
         };
         let done = client.keys().confirm_rekey(request).await.doing(|| "activate the new seal".to_owned())?;
-        advise(&seal, self.keep_others, &made.seals, done.generation);
+        advise(&seal, self.keep_others, &status.seal_kind, &made.seals, done.generation);
         Ok(())
     }
 
@@ -111,7 +111,7 @@ fn offline_kind(seal: &Seal) -> Option<&'static str> {
     kinds.into_iter().find_map(|(is_named, kind)| is_named.then_some(kind))
 }
 
-fn advise(seal: &Seal, keep_others: bool, seals: &[String], generation: u64) {
+fn advise(seal: &Seal, keep_others: bool, old_kind: &str, seals: &[String], generation: u64) {
     let is_addition = keep_others && offline_kind(seal).is_none();
     let lock_out = ". Anyone who held the old seal and a copy of that file can still decrypt its keys: to lock them out, run \
                     `holdfast operator rotate`, then `holdfast operator rotate --drop-old`";
@@ -127,6 +127,13 @@ fn advise(seal: &Seal, keep_others: bool, seals: &[String], generation: u64) {
         to_stderr(&format!("any one of these unseals and restores: {}", seals.join(", ")));
     } else if let Some(path) = &seal.key_file {
         let path = path.display();
-        to_stderr(&format!("copy {path} to seal.key_file of every node now: a node does not start again without it"));
+        to_stderr(&if old_kind == "key-file" {
+            format!(
+                "each node replaces its own seal.key_file. Copy {path} there yourself if that file is read-only (`holdfast cluster health` \
+                 warns), if a deployment tool writes it, or if the node runs 0.3.0 or older"
+            )
+        } else {
+            format!("copy {path} to seal.key_file of every node: without it, a node does not unseal by itself after a restart")
+        });
     }
 }
