@@ -68,6 +68,10 @@ BUILT_IN_CONTROLS = {
     "3690df028b836471a95d619b6b48bdaed3c4700011afc8284e9913c4020541f4",  # hipaa, format 2
     "4337cb7caace4e895e293c2d6b7b27a12cb95e0a92797e705be489252cca30ed",  # pci, format 2
     "709ed76d61a4d2d75fb61daf5916d9569caba29570cdf85ad7c150cf3e61b665",  # gdpr, format 2
+    "a99b97c43508f5115c1e4ed7fc465527b4cebce73c67d48eaebabb15d1bd60bd",  # soc2, format 2
+    "fbfbb6fe5e75c1064dc3d585f378945087c2d0b4b398b6c547c84dd082777164",  # hipaa, format 2
+    "68cdb64f58c409baa774cf73d8987a33d405c689ceb8ae6e708e277b9d2e74f4",  # pci, format 2
+    "dc61a06ce54c9dd6b9c07c8e09214c1c30660361388db9109c7a810fbd1ee8b4",  # gdpr, format 2
 }
 
 

@@ -112,7 +112,7 @@ async fn a_missing_right_is_told_as_a_sentence_with_the_rule_that_would_help() {
         (&["cluster", "status"], 4, &["dev1 may not see or change the cluster"]),
         (&["key", "status"], 4, &["dev1 may not see or change keys"]),
         (&["snapshot", "list"], 4, &["dev1 may not see or change the cluster"]),
-        (&["env", "create", "qa"], 4, &["dev1 may not create environments (qa)"]),
+        (&["env", "create", "qa"], 4, &["dev1 may not create or delete environments (qa)"]),
         (&["put", "app/new", &value], 4, &["dev1 may not write app/new in development", "'development:app/new:create,update'"]),
         (&["secret", "metadata", "app/new", "--owner", "me"], 4, &["dev1 may not change the metadata of app/new in development"]),
     ];

@@ -75,6 +75,8 @@ pub const TRANSACTION_BYTES_MAX: usize = 4 << 20;
 pub const PATHS_LEFT_MAX: usize = 100_000;
 /// Most environments.
 pub const ENVIRONMENTS_MAX: usize = 256;
+/// Most deleted environments whose names are remembered. The oldest is forgotten first.
+pub const DELETED_ENVIRONMENTS_MAX: usize = 4096;
 /// Most policies of one token.
 pub const TOKEN_POLICIES_MAX: usize = 256;
 /// Most rules in one policy.

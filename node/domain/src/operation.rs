@@ -106,6 +106,8 @@ table! {
     EnvironmentCreate = 41 "environment.create" Environments Setting Admin Replayed,
     /// Change the settings of an environment, such as the approvals that a promotion needs.
     EnvironmentSet = 42 "environment.set" Governance Setting Admin,
+    /// Delete an empty environment and its keys.
+    EnvironmentDelete = 900 "environment.delete" Environments Setting Admin Replayed,
     /// Create a token.
     TokenCreate = 50 "token.create" Tokens Credential Admin Replayed,
     /// Look up the calling token.

@@ -124,6 +124,8 @@ service! {
         create(CreateEnvironmentRequest) -> Environment;
         /// Changes settings of an environment.
         set(SetEnvironmentRequest) -> Environment;
+        /// Deletes an empty environment and its keys.
+        delete(DeleteEnvironmentRequest) -> DeleteEnvironmentResponse;
     }
     streams {}
 }

@@ -43,17 +43,19 @@ fn settings(folder: &str) -> Wanted {
     Wanted { environment: Some(HOME.to_owned()), subject: Some(Subject::Begins(folder.to_owned())), ..Wanted::default() }
 }
 
-/// The secret that has the path now, and those that were moved away from it.
+/// The secret that has the path now, those that were moved away from it, and those of a deleted environment, which were destroyed there.
 fn secrets_at(index: &JournalIndex, present: &State, target: &Target) -> Result<BTreeSet<u64>, JournalError> {
     let left = present.environment(&target.environment).ok().and_then(|home| home.left.get(&target.path));
     let mut ids: BTreeSet<u64> =
         target.secret(present).map(|secret| secret.id.0).into_iter().chain(left.map(|left| left.secret.0)).collect();
-    let moves = Wanted {
-        operation: Some(Operation::SecretMove as u16),
-        environment: Some(target.environment.to_string()),
-        subject: Some(Subject::Is(target.path.to_string())),
-        ..Wanted::default()
-    };
-    index.count(&moves, 0, |deed, _| ids.extend(Some(deed.secret).filter(|id| *id > 0)))?;
+    for operation in [Operation::SecretMove, Operation::SecretDestroy] {
+        let wanted = Wanted {
+            operation: Some(operation as u16),
+            environment: Some(target.environment.to_string()),
+            subject: Some(Subject::Is(target.path.to_string())),
+            ..Wanted::default()
+        };
+        index.count(&wanted, 0, |deed, _| ids.extend(Some(deed.secret).filter(|id| *id > 0)))?;
+    }
     Ok(ids)
 }

@@ -71,7 +71,9 @@ impl AccessService {
         let done = self.services.submit(&caller, &message, command).await?;
         let (mut query, open) = parsed?;
         let span = query.span(done.view.state.stamp())?;
-        if let Some(target) = &query.target {
+        if let Some(target) = &query.target
+            && (query.when == When::Now || !done.view.state.keys().was_deleted(&target.environment))
+        {
             done.view.state.environment(&target.environment)?;
         }
         let (mut duplicates, mut unresolved) = (Vec::new(), None);

@@ -241,6 +241,9 @@ impl Writer {
     /// all closed databases.
     fn flush(&mut self, reach: Option<Reach>) -> Result<(), MaterializedError> {
         if let Some(reach) = reach {
+            if let Err(error) = self.stores.remove_others(&reach.homes, reach.revision) {
+                tracing::warn!(%error, "the database of a deleted environment could not be removed");
+            }
             self.reach.move_to(reach);
             for home in &self.reach.homes {
                 self.stores.write(home, Vec::new(), self.reach.revision)?;

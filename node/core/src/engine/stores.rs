@@ -22,6 +22,8 @@ use crate::fault;
 const SYSTEM: &str = ".system";
 /// Stands beside the databases where one of them turned out to be unusable, and says why. It goes when they are built anew.
 const UNUSABLE: &str = ".unusable";
+/// A database gets this name before it is removed, so that a crash leaves no half of it under its own.
+const DELETED: &str = ".deleted";
 
 /// All databases of one node.
 pub struct Stores {
@@ -38,6 +40,15 @@ pub struct Stores {
 pub enum Home {
     System,
     Environment(EnvironmentName),
+}
+
+impl Home {
+    fn name(&self) -> &str {
+        match self {
+            Home::System => SYSTEM,
+            Home::Environment(name) => name.as_str(),
+        }
+    }
 }
 
 /// Keys of rows: what they are about, before they are hashed.
@@ -176,10 +187,7 @@ impl Stores {
     /// The database, opened or made. One that cannot be opened is moved aside and started anew: everything in it is rebuilt from
     /// snapshot and log.
     fn database(&self, home: &Home) -> Result<Arc<Database>, MaterializedError> {
-        let name = match home {
-            Home::System => SYSTEM,
-            Home::Environment(name) => name.as_str(),
-        };
+        let name = home.name();
         if let Some(database) = self.open.read().get(name) {
             return Ok(database.clone());
         }
@@ -202,6 +210,27 @@ impl Stores {
     pub fn reach(&self, homes: &[Home], revision: u64) -> bool {
         !self.directory.join(UNUSABLE).exists()
             && homes.iter().all(|home| self.database(home).is_ok_and(|database| database.marker() >= Some(revision)))
+    }
+
+    /// Removes the databases of deleted environments. `homes` are those that exist at `revision`; the database of an environment that
+    /// was created since has a later marker, or none. One that is being read is left for the next call.
+    pub(crate) fn remove_others(&self, homes: &[Home], revision: u64) -> io::Result<()> {
+        let mut open = self.open.write();
+        let is_deleted = |name: &String, database: &mut Arc<Database>| {
+            !homes.iter().any(|home| home.name() == name)
+                && Arc::strong_count(database) == 1
+                && database.marker().is_some_and(|marker| marker <= revision)
+        };
+        let deleted: Vec<PathBuf> = open.extract_if(is_deleted).map(|(name, _)| self.directory.join(name)).collect();
+        let aside = self.directory.join(DELETED);
+        for directory in deleted.iter().filter(|directory| directory.exists()) {
+            if aside.exists() {
+                std::fs::remove_dir_all(&aside)?;
+            }
+            std::fs::rename(directory, &aside)?;
+            std::fs::remove_dir_all(&aside)?;
+        }
+        Ok(())
     }
 
     /// Closes all databases and moves their directory aside: they are about to be rebuilt.

@@ -87,7 +87,7 @@ fn deed(capability: &str, subject: &str, environment: &str) -> String {
     let of_system = match capability {
         "tokens" => "see or change tokens",
         "policies" => "see or change policies",
-        "environments" => "create environments",
+        "environments" => "create or delete environments",
         "audit" => "read the journal",
         "cluster" => "see or change the cluster",
         "keys" => "see or change keys",

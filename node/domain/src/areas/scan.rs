@@ -74,6 +74,13 @@ impl Scan {
         self.0.contains(consent)
     }
 
+    pub(crate) fn remove_environment(&mut self, environment: &EnvironmentName, digest: &mut Digest) {
+        for consent in self.0.clone().iter().filter(|consent| consent.environment == *environment) {
+            self.0.remove(consent);
+            digest.subtract(Self::ROWS, consent);
+        }
+    }
+
     pub(crate) fn count(&self) -> usize {
         self.0.len()
     }

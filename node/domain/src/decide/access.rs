@@ -19,7 +19,7 @@ impl Desk<'_> {
         name: EnvironmentName,
         id: EnvironmentId,
         description: String,
-        wrapped_key: Bytes,
+        (key_version, wrapped_key): (u32, Bytes),
     ) -> Decided {
         self.permit_system(Capability::Environments, name.as_str())?;
         if self.state.environments.contains_key(&name) {
@@ -41,6 +41,9 @@ impl Desk<'_> {
         }
         if description.len() > limits::TEXT_BYTES_MAX {
             return Err(Rejection::invalid(format!("description is longer than {} bytes", limits::TEXT_BYTES_MAX)));
+        }
+        if key_version != self.state.first_key_version(&name) {
+            return Err(Rejection::NodeFault(format!("it has not yet applied the deletion of {name}; try again")));
         }
         Ok((vec![Event::environment_created(name, id, description, wrapped_key)], Answer::Done))
     }

@@ -38,6 +38,10 @@ impl Desk<'_> {
                     .ok_or_else(|| Rejection::not_found("the seal of environment", &environment))?;
                 done(KeysEvent::EnvironmentUnsealed { environment })
             }
+            KeysCommand::DeleteEnvironment { environment } => self.delete_environment(&environment),
+            KeysCommand::RecreateEnvironment { environment, id, description, version, wrapped_key } => {
+                self.create_environment(environment, id, description, (version, wrapped_key))
+            }
             KeysCommand::SealNode { node } => {
                 let subject = format!("node-{node}");
                 let subject = self.permit_system(Capability::Keys, &subject)?.subject;

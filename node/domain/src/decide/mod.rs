@@ -7,6 +7,7 @@ pub(crate) mod concurrent_edits;
 mod conditional;
 mod describe;
 pub(crate) mod disclosure;
+mod environment_deletion;
 mod founding;
 pub(crate) mod guard;
 pub(crate) mod identity;
@@ -203,7 +204,7 @@ fn decide_first(desk: &Desk<'_>, command: Command) -> Decided {
         Command::ListEnvironments => desk.list_environments(),
         Command::CatchUp => desk.catch_up(),
         Command::CreateEnvironment { name, id, description, wrapped_key } => {
-            desk.create_environment(name, id, description, wrapped_key)
+            desk.create_environment(name, id, description, (1, wrapped_key))
         }
         Command::CreateToken(wish) => desk.create_token(*wish, None),
         Command::LookupSelf => desk.lookup_self(),

@@ -70,6 +70,12 @@ impl Settings {
         self.change(environment, &EnvironmentChange { approvals: Some(approvals) }, digest);
     }
 
+    pub(crate) fn remove_environment(&mut self, environment: &EnvironmentName, digest: &mut Digest) {
+        if let Some(old) = self.0.remove(environment) {
+            digest.subtract(ROW, &(environment, old));
+        }
+    }
+
     pub(super) fn rows(&self) -> impl Iterator<Item = (&EnvironmentName, &EnvironmentSettings)> {
         self.0.iter()
     }

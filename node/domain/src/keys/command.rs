@@ -2,7 +2,7 @@
 
 use super::event::Rewrap;
 use super::state::SealAbout;
-use crate::ids::{Accessor, EnvironmentName, TokenHash};
+use crate::ids::{Accessor, EnvironmentId, EnvironmentName, TokenHash};
 use crate::operation::Operation;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -41,6 +41,17 @@ pub enum KeysCommand {
     AskAsRoot {
         operation: Operation,
         subject: String,
+    },
+    DeleteEnvironment {
+        environment: EnvironmentName,
+    },
+    /// Creates an environment under the name of a deleted one. `version` is that of its first key.
+    RecreateEnvironment {
+        environment: EnvironmentName,
+        id: EnvironmentId,
+        description: String,
+        version: u32,
+        wrapped_key: Bytes,
     },
 }
 
@@ -125,6 +136,8 @@ impl KeysCommand {
             KeysCommand::RotateSystem { .. } => (Operation::KeyRotateSystem, String::new(), String::new()),
             KeysCommand::SealEnvironment { environment } => of(Operation::EnvironmentSeal, environment),
             KeysCommand::UnsealEnvironment { environment } => of(Operation::EnvironmentUnseal, environment),
+            KeysCommand::DeleteEnvironment { environment } => of(Operation::EnvironmentDelete, environment),
+            KeysCommand::RecreateEnvironment { environment, .. } => of(Operation::EnvironmentCreate, environment),
             KeysCommand::SealNode { node } => (Operation::SealSeal, String::new(), format!("node-{node}")),
             KeysCommand::Ask { operation, subject } | KeysCommand::AskAsRoot { operation, subject } => {
                 (*operation, String::new(), subject.clone())

@@ -71,6 +71,10 @@ pub enum KeysEvent {
     RootMinted {
         subject: String,
     },
+    /// Its keys, its settings and the metadata of its destroyed secrets are removed with it.
+    EnvironmentDeleted {
+        environment: EnvironmentName,
+    },
 }
 
 /// One version of a secret under another key of its environment.
@@ -114,6 +118,7 @@ impl KeysEvent {
             KeysEvent::EnvironmentKeyRetired { .. } => Operation::KeyRetire,
             KeysEvent::EnvironmentSealed { .. } => Operation::EnvironmentSeal,
             KeysEvent::EnvironmentUnsealed { .. } => Operation::EnvironmentUnseal,
+            KeysEvent::EnvironmentDeleted { .. } => Operation::EnvironmentDelete,
             KeysEvent::SystemKeyAdded { .. } => Operation::KeyRotateSystem,
             KeysEvent::RootRotated { .. } => Operation::KeyRotateRoot,
             KeysEvent::SealChanged { .. } => Operation::SealRekey,
@@ -184,9 +189,9 @@ impl KeysEvent {
                 let version = items.first().map_or(0, |item| u64::from(item.sealed.seal.key_version));
                 What { environment: environment.as_str(), version, ..What::system("") }
             }
-            KeysEvent::EnvironmentSealed { environment } | KeysEvent::EnvironmentUnsealed { environment } => {
-                What { environment: environment.as_str(), ..What::system("") }
-            }
+            KeysEvent::EnvironmentSealed { environment }
+            | KeysEvent::EnvironmentUnsealed { environment }
+            | KeysEvent::EnvironmentDeleted { environment } => What { environment: environment.as_str(), ..What::system("") },
             KeysEvent::SystemKeyAdded { version, .. } | KeysEvent::RootRotated { version, .. } => {
                 What { version: u64::from(*version), ..What::system("") }
             }

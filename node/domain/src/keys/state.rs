@@ -15,6 +15,7 @@ pub(crate) mod row {
     pub(crate) const SEALED: u8 = 18;
     pub(crate) const SEAL: u8 = 19;
     pub(crate) const ADDED: u8 = 20;
+    pub(crate) const DELETED: u8 = 21;
 }
 
 /// The version of the root key that a cluster is founded with.
@@ -31,6 +32,8 @@ pub struct KeysState {
     pub(crate) seal: Option<SealAbout>,
     /// When a version of an environment's key was added, for all but the first.
     pub(crate) added: OrdMap<(EnvironmentName, u32), Stamp>,
+    /// The newest key version of each deleted environment, and when it was deleted.
+    pub(crate) deleted: OrdMap<EnvironmentName, (u32, Stamp)>,
     /// Invariant: follows from the secrets.
     pub(crate) uses: KeyUses,
 }
@@ -68,6 +71,7 @@ pub enum KeysPiece {
     Sealed(EnvironmentName, EnvironmentSeal),
     Seal(SealAbout),
     Added(EnvironmentName, u32, Stamp),
+    Deleted(EnvironmentName, u32, Stamp),
 }
 
 impl Default for KeysState {
@@ -78,6 +82,7 @@ impl Default for KeysState {
             sealed: OrdMap::new(),
             seal: None,
             added: OrdMap::new(),
+            deleted: OrdMap::new(),
             uses: KeyUses::default(),
         }
     }
@@ -119,6 +124,12 @@ impl KeysState {
         self.added.get(&(environment.clone(), version)).copied()
     }
 
+    /// Whether an environment of this name was deleted, and not created again.
+    #[must_use]
+    pub fn was_deleted(&self, environment: &EnvironmentName) -> bool {
+        self.deleted.contains_key(environment)
+    }
+
     /// Refuses what cannot be done while the environment is sealed.
     ///
     /// # Errors
@@ -137,7 +148,8 @@ impl KeysState {
         let system = self.system.iter().map(|(version, wrapped)| KeysPiece::System(*version, wrapped.clone()));
         let sealed = self.sealed.iter().map(|(name, seal)| KeysPiece::Sealed(name.clone(), seal.clone()));
         let added = self.added.iter().map(|((name, version), stamp)| KeysPiece::Added(name.clone(), *version, *stamp));
-        root.into_iter().chain(system).chain(sealed).chain(self.seal.clone().map(KeysPiece::Seal)).chain(added)
+        let deleted = self.deleted.iter().map(|(name, (version, stamp))| KeysPiece::Deleted(name.clone(), *version, *stamp));
+        root.into_iter().chain(system).chain(sealed).chain(self.seal.clone().map(KeysPiece::Seal)).chain(added).chain(deleted)
     }
 
     /// Takes in one piece of a snapshot.
@@ -146,6 +158,7 @@ impl KeysState {
             KeysPiece::Root(version) => self.root = version,
             KeysPiece::System(version, wrapped) => drop(self.system.insert(version, wrapped)),
             KeysPiece::Sealed(name, seal) => drop(self.sealed.insert(name, seal)),
+            KeysPiece::Deleted(name, version, stamp) => drop(self.deleted.insert(name, (version, stamp))),
             KeysPiece::Seal(seal) => self.seal = Some(seal),
             KeysPiece::Added(name, version, stamp) => drop(self.added.insert((name, version), stamp)),
         }
@@ -160,6 +173,7 @@ impl KeysState {
                 KeysPiece::Sealed(..) => row::SEALED,
                 KeysPiece::Seal(_) => row::SEAL,
                 KeysPiece::Added(..) => row::ADDED,
+                KeysPiece::Deleted(..) => row::DELETED,
             };
             digest.add(kind, &piece);
         }

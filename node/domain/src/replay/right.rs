@@ -113,6 +113,7 @@ impl Asked {
         match operation {
             // What is done to an environment as a whole is asked of the system, under its name.
             Operation::EnvironmentCreate
+            | Operation::EnvironmentDelete
             | Operation::EnvironmentSet
             | Operation::EnvironmentSeal
             | Operation::EnvironmentUnseal

@@ -226,6 +226,11 @@ impl RotationState {
         }
     }
 
+    pub(crate) fn remove_environment(&mut self, environment: &EnvironmentName, digest: &mut Digest) {
+        let homes = self.homes.remove_with_key(environment).into_iter().collect();
+        RotationState { homes, ..RotationState::default() }.pieces().for_each(|piece| digest.subtract(row::PIECE, &piece));
+    }
+
     pub(crate) fn pause_connection(
         &mut self,
         environment: &EnvironmentName,

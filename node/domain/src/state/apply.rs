@@ -1,6 +1,6 @@
 //! Folding: what each event changes. Nothing here may refuse; an event that does not fit is a bug, and the node stops.
 
-use super::{Environment, EnvironmentAbout, Left, Receipt, State};
+use super::{EnvironmentAbout, Left, Receipt, State};
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::BreakGlassEvent;
 use crate::batch::{Batch, Decision};
@@ -125,7 +125,7 @@ impl State {
                 id: *id,
                 description: description.clone(),
                 created: stamp,
-                keys: vec![(1, wrapped_key.clone())],
+                keys: vec![(self.first_key_version(name), wrapped_key.clone())],
             }),
             Event::SecretVersionAdded { environment, secret, version, cause, .. } => {
                 self.fold_version(event, seq, stamp, actor()?)?;
@@ -200,13 +200,6 @@ impl State {
         let root = PolicyName::parse(ROOT).map_err(|_| "the root policy has a bad name")?;
         self.fold_policy(Policy::root(root, stamp));
         Ok(())
-    }
-
-    fn fold_environment(&mut self, about: EnvironmentAbout) -> Result<(), &'static str> {
-        self.digest.add(row::ENVIRONMENT, &about);
-        self.mount_index.usual.invalidate();
-        let (name, fresh) = (about.name.clone(), Environment::fresh(Arc::new(about)));
-        self.environments.insert(name, fresh).map_or(Ok(()), |_| Err("its environment exists already"))
     }
 
     pub(super) fn fold_policy(&mut self, policy: Policy) {

@@ -15,6 +15,7 @@ impl State {
             }
             KeysEvent::Rewrapped { environment, items } => items.iter().try_for_each(|item| self.fold_rewrap(environment, item)),
             KeysEvent::EnvironmentKeyRetired { environment, version } => self.fold_retirement(environment, *version),
+            KeysEvent::EnvironmentDeleted { environment } => self.drop_environment(environment, at.stamp),
             KeysEvent::EnvironmentSealed { environment } => {
                 let by = at.actor.cloned().ok_or("it seals an environment but has no actor")?;
                 let seal = EnvironmentSeal { since: at.stamp, by };

@@ -6,6 +6,7 @@ mod apply;
 mod asking;
 mod break_glass;
 mod entities;
+mod environments;
 mod inventory;
 mod keys;
 mod listing;

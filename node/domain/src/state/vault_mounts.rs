@@ -230,7 +230,7 @@ impl State {
     }
 
     /// The enabled mounts whose entries are in this folder, by path.
-    pub(super) fn vault_mounts(&self, folder: &str) -> Vec<(&str, &Settings)> {
+    pub(crate) fn vault_mounts(&self, folder: &str) -> Vec<(&str, &Settings)> {
         let enabled = self.live_settings(folder).into_iter().filter(|entry| !entry.about.custom.contains_key(OFF));
         enabled.map(|entry| (&entry.path.as_str()[folder.len()..], &entry.about.custom)).collect()
     }

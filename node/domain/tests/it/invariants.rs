@@ -194,7 +194,11 @@ pub(crate) fn environments_do_not_touch_each_other(step: &Step<'_>) {
     let touched: Vec<&EnvironmentName> = step.decision.events.iter().filter_map(environment_of).collect();
     for environment in step.before.environments() {
         let name = &environment.about.name;
-        let after = step.after.environment(name).expect("an environment never goes");
+        if step.decision.events.contains(&Event::Keys(KeysEvent::EnvironmentDeleted { environment: name.clone() })) {
+            assert!(environment.about.keys.iter().all(|(version, _)| step.before.keys().uses(name, *version) == 0));
+            continue;
+        }
+        let after = step.after.environment(name).expect("only a deletion removes an environment");
         if !step.decision.events.iter().any(|event| matches!(event, Event::Keys(_))) {
             assert_eq!(environment.about, after.about, "{name} itself was changed");
         }

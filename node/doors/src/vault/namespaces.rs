@@ -20,7 +20,7 @@ const EVERYWHERE: [&str; 2] = ["default", "root"];
 
 /// The kind of entries for namespaces, by the name of their environment. Not every namespace has one.
 pub(super) const ENTRIES: &str = "namespaces";
-/// Setting of a namespace: it was deleted. Environments are permanent, so its empty one remains, hidden from Vault clients.
+/// Setting of a namespace: it was deleted. Its empty environment remains, hidden from Vault clients.
 pub(super) const DELETED: &str = "deleted";
 
 impl Vault {
@@ -30,7 +30,9 @@ impl Vault {
     }
 
     pub(super) fn is_deleted_namespace(&self, environment: &str) -> bool {
+        // The entry outlives `env delete`, and must not hide a native environment that reuses the name.
         self.shelved(ENTRIES, environment).is_some_and(|entry| entry.contains_key(DELETED))
+            && self.environment(environment).is_none_or(|found| found.namespace_path().is_some())
     }
 
     /// The path of the namespace of an environment, such as `team/app`.

@@ -1,13 +1,15 @@
 //! The service of environments.
 
 use crate::api::convert;
-use crate::request::{Call, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::View;
 use node_domain::guard::{EnvironmentChange, GuardCommand};
-use node_domain::operation::Operation;
+use node_domain::ids::EnvironmentName;
+use node_domain::keys::KeysCommand;
+use node_domain::operation::{LIFECYCLE_LEVEL, Operation};
 use node_domain::rotation::RotationCommand;
 use node_domain::state::Environment;
-use node_domain::{Command, Rejection};
+use node_domain::{Command, State};
 use proto::v1;
 use std::sync::Arc;
 
@@ -19,6 +21,7 @@ served! {
         list(v1::ListEnvironmentsRequest) -> v1::ListEnvironmentsResponse;
         create(v1::CreateEnvironmentRequest) -> v1::Environment;
         set(v1::SetEnvironmentRequest) -> v1::Environment;
+        delete(v1::DeleteEnvironmentRequest) -> v1::DeleteEnvironmentResponse;
     }
 }
 
@@ -32,14 +35,30 @@ impl EnvironmentsService {
 
     async fn create(&self, call: Call<v1::CreateEnvironmentRequest>) -> Reply<v1::Environment> {
         let (caller, message) = self.0.receive_change(call, Operation::EnvironmentCreate);
-        let parse = || {
-            let name = convert::environment(&message.name)?;
-            let (id, wrapped_key) = self.0.sealing.new_environment();
-            Ok::<_, Rejection>(Command::CreateEnvironment { name, id, description: message.description.clone(), wrapped_key })
-        };
-        let done = self.0.submit(&caller, &message, parse()).await?;
+        let command = convert::environment(&message.name).map(|name| self.creation(name, message.description.clone()));
+        let done = self.0.submit(&caller, &message, command).await?;
         let environment = done.view.state.environment(&convert::environment(&message.name)?)?;
         Ok(show(&done.view, environment))
+    }
+
+    fn creation(&self, name: EnvironmentName, description: String) -> Command {
+        let state = &self.0.view().state;
+        let version = if state.members().level() >= LIFECYCLE_LEVEL { state.first_key_version(&name) } else { 1 };
+        let (id, wrapped_key) = self.0.sealing.new_environment_at(version);
+        if version == 1 {
+            return Command::CreateEnvironment { name, id, description, wrapped_key };
+        }
+        Command::Keys(Box::new(KeysCommand::RecreateEnvironment { environment: name, id, description, version, wrapped_key }))
+    }
+
+    async fn delete(&self, call: Call<v1::DeleteEnvironmentRequest>) -> Reply<v1::DeleteEnvironmentResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::EnvironmentDelete);
+        let name = convert::environment(&message.name);
+        let command = name.clone().map(|environment| Command::Keys(Box::new(KeysCommand::DeleteEnvironment { environment })));
+        let before = self.0.view();
+        let done = self.0.submit(&caller, &message, command).await?;
+        warn_after_deletion(&caller, &name?, &before.state, &done.view.state);
+        Ok(v1::DeleteEnvironmentResponse { index: done.index })
     }
 
     async fn set(&self, call: Call<v1::SetEnvironmentRequest>) -> Reply<v1::Environment> {
@@ -59,6 +78,19 @@ impl EnvironmentsService {
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = done.view.state.environment(&named?)?;
         Ok(show(&done.view, environment))
+    }
+}
+
+fn warn_after_deletion(caller: &Caller, name: &EnvironmentName, before: &State, after: &State) {
+    if after
+        .policies()
+        .any(|policy| policy.native_rules().iter().any(|rule| !rule.deny && rule.environment.as_ref() == Some(name)))
+    {
+        caller.warn(format!("policies still grant access to {name}, and would apply to a new environment of that name"));
+    }
+    let [old, new] = [before, after].map(|state| state.usual_environment().map(|usual| usual.about.name.as_str()));
+    if old != new {
+        caller.warn(format!("for Vault clients without a namespace, secret/ now leads to {}", new.unwrap_or("no environment")));
     }
 }
 

@@ -53,6 +53,7 @@ struct Line {
 impl Queue {
     /// Takes in what has changed.
     pub(super) fn follow(&mut self, state: &State) {
+        self.lines.retain(|name, _| state.environment(name).is_ok());
         for home in state.environments() {
             let name = &home.about.name;
             let rotation = state.rotation().of(name);

@@ -5,6 +5,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
+    commands::confirm,
     exit::{Doing, Failure},
     output::{table, time},
     settings::Session,
@@ -39,6 +40,12 @@ pub(crate) enum Command {
         #[arg(long)]
         emergency_approvals: Option<u32>,
     },
+    /// Delete an empty environment and its keys; its audit records remain.
+    #[command(after_help = "Examples:\n  holdfast env delete preview-42 --yes")]
+    Delete {
+        /// Name of the environment.
+        name: String,
+    },
     /// Seal an environment on all nodes: nobody, not even root, can read or write it until it is unsealed.
     #[command(after_help = "Examples:\n  holdfast env seal production")]
     Seal {
@@ -61,6 +68,7 @@ impl Command {
             Command::Set { name, approvals, emergency_approvals } => {
                 set(session, v1::SetEnvironmentRequest { name, approvals, emergency_approvals }).await
             }
+            Command::Delete { name } => delete(session, &name).await,
             Command::Seal { name } => {
                 let request = v1::SealEnvironmentRequest { environment: name.clone() };
                 let answer = session.client().await?.keys().seal_environment(request).await;
@@ -110,6 +118,17 @@ async fn set(session: &Session, request: v1::SetEnvironmentRequest) -> Result<()
     let sentence =
         format!("promotions into {name} need {approvals} approvals, and emergency rotations there need {emergency_approvals}");
     session.out.done(&document(&answer), &sentence)
+}
+
+async fn delete(session: &Session, name: &str) -> Result<(), Failure> {
+    confirm(session, &format!("Delete the environment {name} and its keys?"))?;
+    let answer = session.client().await?.environments().delete(v1::DeleteEnvironmentRequest { name: name.to_owned() }).await;
+    let is_in_use = answer.as_ref().is_err_and(|error| error.code == tonic::Code::FailedPrecondition);
+    let answer = answer.doing(|| format!("delete the environment {name}")).map_err(|failure| {
+        let next = format!("resolve that, and try again. `holdfast secret destroy PATH --all -e {name}` destroys a secret");
+        if is_in_use { failure.next(next) } else { failure }
+    })?;
+    session.out.done(&json!({ "name": name, "deleted": true, "index": answer.index }), &format!("deleted {name}"))
 }
 
 fn document(environment: &v1::Environment) -> Value {

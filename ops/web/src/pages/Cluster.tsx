@@ -1,4 +1,4 @@
-import { change } from "../api/client";
+import { api, change } from "../api/client";
 import { reloadViewer, useViewer } from "../api/session";
 import { DialogButton, FormDialog } from "../components/Dialog";
 import { Field, type FormValues } from "../components/Form";
@@ -98,12 +98,27 @@ async function createEnvironment(form: FormValues) {
   return `Created ${form.text("name")}.`;
 }
 
+function DeleteEnvironmentButton({ name }: { name: string }) {
+  async function submit() {
+    await change("DELETE", api`/environments/${name}`);
+    await reloadViewer();
+    return `Deleted ${name}.`;
+  }
+  return (
+    <DialogButton label="Delete" about={name}>
+      <FormDialog title={`Delete ${name}?`} submit="Delete" isDangerous onSubmit={submit}>
+        <p>Only an empty environment can be deleted. Its keys are deleted with it, and its audit records remain.</p>
+      </FormDialog>
+    </DialogButton>
+  );
+}
+
 function Environments() {
   const { environments, may } = useViewer();
   const add = (
     <DialogButton label="New environment" icon="plus">
       <FormDialog title="New environment" submit="Create" onSubmit={createEnvironment}>
-        <Field label="Name" name="name" required hint="Each environment has its own keys. It cannot be deleted." />
+        <Field label="Name" name="name" required hint="Each environment has its own keys." />
         <Field label="Description" name="description" />
       </FormDialog>
     </DialogButton>
@@ -125,6 +140,7 @@ function Environments() {
           Key: ({ key_version }) => `v${key_version}`,
           "Promotion approvals": ({ approvals }) => approvals,
           "Emergency approvals": ({ emergency_approvals }) => emergency_approvals,
+          Actions: ({ name }) => may("environments") && name !== "vault" && <DeleteEnvironmentButton name={name} />,
         }}
       />
     </Card>

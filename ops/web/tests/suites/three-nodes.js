@@ -47,6 +47,17 @@ withThreeNodes("the leader is changed", async (open) => {
   await eventually(async () => (await cluster.api("GET /cluster")).leader_id === next);
 });
 
+withThreeNodes("an environment is deleted", async (open) => {
+  const exists = async () => (await cluster.api("GET /environments")).environments.some(({ name }) => name === "stagign");
+  await cluster.api("POST /environments", { name: "stagign" });
+  const tab = await open();
+  await tab.go("cluster");
+  await tab.click("Delete stagign");
+  await tab.submit("Delete");
+  await tab.sees("Deleted stagign.");
+  assert.equal(await exists(), false);
+});
+
 withThreeNodes("a killed leader logs nobody out", async (open) => {
   if ((await cluster.api("GET /cluster")).leader_id !== 2) await cluster.api("POST /cluster/leader", { node_id: 2 });
   const [atLeader, atFollower] = [await open("developer", { node: 2 }), await open("team-lead")];

@@ -98,6 +98,13 @@ impl Environments for Node {
         self.answer(&request, v1::Environment { name, ..Default::default() })
     }
 
+    async fn delete(
+        &self,
+        request: Request<v1::DeleteEnvironmentRequest>,
+    ) -> Result<Response<v1::DeleteEnvironmentResponse>, Status> {
+        self.answer(&request, v1::DeleteEnvironmentResponse::default())
+    }
+
     async fn set(&self, request: Request<v1::SetEnvironmentRequest>) -> Result<Response<v1::Environment>, Status> {
         let name = request.get_ref().name.clone();
         self.answer(&request, v1::Environment { name, ..Default::default() })

@@ -45,7 +45,7 @@ def holdfast_client(holdfast_server: "LocalServer", monkeypatch: pytest.MonkeyPa
     except SecretsManagementError as error:
         if error.reason != "limit":
             raise
-        # A cluster has a limited number of environments and cannot delete one, so start over with a new server.
+        # A cluster has a limited number of environments and deletes only empty ones, so start over with a new server.
         holdfast_server.stop()
         shutil.rmtree(holdfast_server.directory)
         _create_environment(holdfast_server.start(), environment)

@@ -17,8 +17,13 @@ use storage_crypto::value::SealedValue;
 impl Sealing {
     /// A new environment's id and its first key, wrapped.
     pub fn new_environment(&self) -> (EnvironmentId, Bytes) {
+        self.new_environment_at(1)
+    }
+
+    /// The same with a first key of this version.
+    pub fn new_environment_at(&self, version: u32) -> (EnvironmentId, Bytes) {
         let id = random(self.entropy());
-        (id, self.wrap_new(id, 1))
+        (id, self.wrap_new(id, version))
     }
 
     /// The version after the newest of an environment's key, wrapped.

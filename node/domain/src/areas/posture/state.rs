@@ -45,6 +45,12 @@ impl Posture {
         self.notices.get(&secret).is_some_and(|notice| *notice >= (version, stage))
     }
 
+    pub(crate) fn remove_notice(&mut self, secret: SecretId, digest: &mut Digest) {
+        if let Some((version, stage)) = self.notices.remove(&secret) {
+            digest.subtract(Self::ROWS, &PostureRow::Notice(secret, version, stage));
+        }
+    }
+
     /// The settings of the PDCA cycle.
     #[must_use]
     pub fn pdca(&self) -> &PdcaSettings {

@@ -73,6 +73,8 @@ impl Restore<'_> {
             E::EnvironmentUnsealed { environment } => {
                 reapply_if(self.restored.keys().sealed(environment).is_none(), event, Review)
             }
+            // Its versions are destroyed again, but the restored state may have objects that still need it.
+            E::EnvironmentDeleted { .. } => Review,
             E::EnvironmentKeyAdded { .. }
             | E::Rewrapped { .. }
             | E::EnvironmentKeyRetired { .. }

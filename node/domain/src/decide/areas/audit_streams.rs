@@ -31,7 +31,10 @@ pub(super) fn decide(desk: &Desk<'_>, command: &AuditStreamsCommand) -> Decided 
         }
         C::Delete { name } => recorded(AuditStreamsEvent::deleted(&existing(desk.state, name)?.name)),
         C::SetRetention { environment, keep_ms } => {
-            desk.state.environment(environment)?;
+            // A minimum outlives its environment, as the records do.
+            if !desk.state.areas.audit_streams.retention_ms().any(|(name, _)| name == environment) {
+                desk.state.environment(environment)?;
+            }
             if *keep_ms > limits::AUDIT_RETENTION_MS_MAX {
                 return Err(Rejection::invalid("the retention of audit records is at most 100 years"));
             }

@@ -91,6 +91,7 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
         | KeysEvent::SystemKeyAdded { .. }
         | KeysEvent::SealInitialized { .. }
         | KeysEvent::Rewrapped { .. }
+        | KeysEvent::EnvironmentDeleted { .. }
         | KeysEvent::EnvironmentKeyRetired { .. } => return None,
     };
     alert(state, kind, severity, &subject, text)

@@ -10,6 +10,7 @@ mod break_glass;
 mod conditions;
 mod disclosure;
 mod effects;
+mod environment_deletion;
 mod environments;
 mod founding;
 pub(crate) mod guard;

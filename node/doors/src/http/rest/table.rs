@@ -73,6 +73,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     get("/environments", "Environments.List"),
     post("/environments", "Environments.Create"),
     patch("/environments/{name}", "Environments.Set"),
+    delete("/environments/{name}", "Environments.Delete"),
     get("/environments/{environment}/secrets", "Secrets.List"),
     get("/environments/{environment}/secrets/{*path}", "Secrets.Get"),
     put("/environments/{environment}/secrets/{*path}", "Secrets.Put"),

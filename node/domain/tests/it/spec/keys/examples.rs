@@ -23,6 +23,7 @@ pub(crate) fn examples() -> Vec<(String, Event)> {
         init(),
         node_sealed_alone(),
         KeysEvent::RootMinted { subject: "070707070707070707070707".into() },
+        KeysEvent::EnvironmentDeleted { environment: environment("production") },
     ];
     all.into_iter().map(|event| (format!("Keys/{}", name(&event)), Event::Keys(event))).collect()
 }
@@ -42,6 +43,7 @@ fn name(event: &KeysEvent) -> &'static str {
         KeysEvent::SealInitialized { .. } => "SealInitialized",
         KeysEvent::NodeSealedAlone { .. } => "NodeSealedAlone",
         KeysEvent::RootMinted { .. } => "RootMinted",
+        KeysEvent::EnvironmentDeleted { .. } => "EnvironmentDeleted",
     }
 }
 

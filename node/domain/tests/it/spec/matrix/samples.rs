@@ -76,6 +76,11 @@ samples! {
     EnvironmentList => By(list_environments()),
     CatchUp => By(Box::new(|_| Command::CatchUp)),
     EnvironmentCreate => By(create_environment("new")),
+    EnvironmentDelete => By(Box::new(|world| {
+        super::super::members::all_understand(Operation::EnvironmentDelete.level())(world);
+        world.establish_all([create_environment("unused")]);
+        Command::Keys(Box::new(KeysCommand::DeleteEnvironment { environment: environment("unused") }))
+    })),
     EnvironmentSet => By(guard(GuardCommand::SetEnvironment {
         environment: environment(HOME),
         change: EnvironmentChange { approvals: Some(2) },

@@ -58,7 +58,7 @@ macro_rules! ways {
 
 ways! {
     nothing {
-        Found EnvironmentList EnvironmentCreate EnvironmentSet CatchUp
+        Found EnvironmentList EnvironmentCreate EnvironmentDelete EnvironmentSet CatchUp
         // Hiding, bringing back and destroying show numbers of versions.
         SecretDelete SecretUndelete SecretDestroy
         TokenCreate TokenLookupSelf TokenList TokenRevoke TokenRenew TokenLookup TokenUse

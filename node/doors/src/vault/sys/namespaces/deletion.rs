@@ -40,7 +40,7 @@ fn check_deletable(namespace: &Namespace<'_>) -> Result<(), Refusal> {
     let refused = |why: &str| Err(Refusal::bad(format!("the namespace {:?} cannot be deleted: {why}", namespace.path)));
     let own = vault.environment(name).filter(|own| own.namespace_path().is_some() && !namespace.entry().contains_key(NATIVE));
     let Some(own) = own else {
-        return refused("it is an environment that was not created as a namespace, and environments are permanent");
+        return refused("it is an environment that was not created as a namespace. Use `holdfast env delete`");
     };
     if namespace.is_default() {
         return refused("its secrets are also those of secret/ without a namespace");

@@ -1,0 +1,190 @@
+//! Deleting an environment. It destroys no value, and is refused while anything depends on the environment.
+
+use super::{Answer, Decided, Desk};
+use crate::areas::{
+    AreaRow, break_glass::BreakGlassRow, leases::LeaseRow, pipelines::PipelinesRow, pki::PkiRow, protection::ProtectionRow,
+    ssh::SshRow, stores::StoresRow, transit::TransitRow,
+};
+use crate::event::Event;
+use crate::ids::EnvironmentName;
+use crate::keys::KeysEvent;
+use crate::limits;
+use crate::operation::Operation;
+use crate::policy::Capability;
+use crate::policy::vault_settings::{HOME, LOGINS, MOUNTS};
+use crate::rejection::Rejection;
+use crate::secret::VersionState;
+use crate::state::Environment;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+/// How many dependents of one kind a refusal names.
+const NAMED_MAX: usize = 3;
+
+impl Desk<'_> {
+    pub(super) fn delete_environment(&self, name: &EnvironmentName) -> Decided {
+        let state = self.state;
+        self.permit_system(Capability::Environments, name.as_str())?;
+        state.check_level(Operation::EnvironmentDelete)?;
+        let environment = state.environment(name)?;
+        if name.as_str() == HOME {
+            return Err(Rejection::invalid(format!("{HOME} stores the settings of the Vault API and cannot be deleted")));
+        }
+        self.gate().check_unsealed(name, "")?;
+        if state.guard.settings.of(name).approvals > limits::APPROVALS_DEFAULT || state.rotation.of(name).approvals > 0 {
+            self.permit_system(Capability::Governance, name.as_str())
+                .map_err(|denial| denial.because("; deleting the environment would remove the approvals that it requires"))?;
+        }
+        Dependents { desk: self, environment, by_kind: BTreeMap::new() }.check()?;
+        let events = vec![Event::Keys(KeysEvent::EnvironmentDeleted { environment: name.clone() })];
+        let after = state.after_events(&events, self.context.stamp, &self.token.principal)?;
+        let [old, new] = [state, &after].map(|state| state.usual_environment().map(|usual| &usual.about.name));
+        if let Some(new) = new.filter(|_| new != old) {
+            self.permit_system(Capability::Environments, new.as_str())
+                .map_err(|denial| denial.because(&format!("; without {name}, secret/ in the Vault API would lead to {new}")))?;
+        }
+        Ok((events, Answer::Done))
+    }
+}
+
+/// What still needs an environment.
+struct Dependents<'a> {
+    desk: &'a Desk<'a>,
+    environment: &'a Environment,
+    /// Up to one name more than is shown. Names that the caller may not see are left out.
+    by_kind: BTreeMap<&'static str, BTreeSet<String>>,
+}
+
+impl Dependents<'_> {
+    fn check(mut self) -> Result<(), Rejection> {
+        let state = self.desk.state;
+        self.add_built_in();
+        state.areas.rows().for_each(|row| self.add_row(&row));
+        if self.by_kind.is_empty() {
+            return Ok(());
+        }
+        let kinds = self.by_kind.iter().map(|(kind, names)| {
+            let shown = names.iter().take(NAMED_MAX).map(String::as_str).collect::<Vec<_>>().join(", ");
+            let more = if names.len() > NAMED_MAX { " and more" } else { "" };
+            if names.is_empty() { (*kind).to_owned() } else { format!("{kind} ({shown}{more})") }
+        });
+        let found = format!("in use by {}", kinds.collect::<Vec<_>>().join(", "));
+        Err(Rejection::Conflict {
+            path: format!("environment {}", self.environment.about.name),
+            found,
+            expected: "unused".into(),
+        })
+    }
+
+    fn add_built_in(&mut self) {
+        let (state, environment) = (self.desk.state, self.environment);
+        let (name, now) = (&environment.about.name, self.desk.context.stamp);
+        let rotation = state.rotation.of(name);
+        for secret in environment.secrets.values() {
+            if secret.versions.iter().any(|version| version.state != VersionState::Destroyed) {
+                let kind = if secret.live().is_some() { "secrets" } else { "deleted secrets that are not destroyed" };
+                self.add_path(kind, secret.path.as_str());
+            }
+            if rotation.runs.contains_key(&secret.id) {
+                self.add_path("unfinished rotations", secret.path.as_str());
+            }
+            if state.areas.protection.is_canary(secret.id) {
+                // The permission to list a secret must not reveal that it is a canary.
+                self.add_object("canaries", &secret.path);
+            }
+        }
+        rotation.connections.keys().for_each(|connection| self.add_object("connections", connection));
+        rotation.schedules.keys().for_each(|target| self.add_path("rotation schedules", &target.to_string()));
+        for plan in state.guard.promotions.plans().filter(|plan| plan.is_open(now) && [&plan.from, &plan.to].contains(&name)) {
+            self.add_object("open promotions", &plan.id);
+        }
+        let prefix = format!("{name}/");
+        for (kind, folder) in [("Vault mounts", MOUNTS), ("Vault auth methods", LOGINS)] {
+            for (path, _) in state.vault_mounts(folder).into_iter().filter(|(path, _)| path.starts_with(&prefix)) {
+                self.add_object(kind, &path);
+            }
+        }
+        let prefix = format!("{}/", state.namespace_path(name.as_str()));
+        for child in state.environments().filter(|other| other.namespace_path().is_some_and(|path| path.starts_with(&prefix))) {
+            self.add("environments of child namespaces", child.about.name.as_str(), || true);
+        }
+    }
+
+    /// There is no wildcard for areas, so a new one does not compile until it is listed.
+    fn add_row(&mut self, row: &AreaRow) {
+        let (own, now) = (&self.environment.about.name, self.desk.context.stamp);
+        match row {
+            AreaRow::Transit(TransitRow::Key(home, name, _)) if home == own => {
+                self.add_path("transit keys", &format!("transit/keys/{name}"))
+            }
+            AreaRow::Pki(PkiRow(home, name, _)) if home == own => self.add_path("PKI authorities", &format!("pki/{name}")),
+            AreaRow::Ssh(SshRow::Authority(home, name, _)) if home == own => {
+                self.add_path("SSH authorities", &format!("ssh/config/{name}"))
+            }
+            AreaRow::Ssh(SshRow::Role(home, name, _)) if home == own => self.add_path("SSH roles", &format!("ssh/roles/{name}")),
+            AreaRow::Ssh(SshRow::Password(otp)) if otp.environment == *own && otp.used.is_none() && now < otp.expires => {
+                self.add_object("one-time SSH passwords", &otp.accessor);
+            }
+            AreaRow::Leases(LeaseRow::Role(home, role)) if home == own => {
+                self.add_path("database roles", &format!("creds/{}", role.name))
+            }
+            AreaRow::Leases(LeaseRow::Lease(lease)) if lease.environment == *own => self.add_object("leases", &lease.name),
+            AreaRow::Stores(StoresRow::Store(home, store)) if home == own => self.add_object("stores", &store.name),
+            AreaRow::Stores(StoresRow::Route(home, route)) if home == own => self.add_object("routes", &route.name),
+            AreaRow::Pipelines(PipelinesRow::Pipeline(pipeline)) if pipeline.environment == *own => {
+                self.add_object("pipelines", &pipeline.name)
+            }
+            AreaRow::Pipelines(PipelinesRow::Run(run)) if run.environment == *own && run.end.is_none() => {
+                self.add_object("open pipeline runs", &run.id)
+            }
+            AreaRow::BreakGlass(BreakGlassRow::Exposure(id, key, exposure))
+                if key.environment == *own && !exposure.state.is_final() =>
+            {
+                self.add_object("break-glass requests that await review", id);
+            }
+            AreaRow::Protection(ProtectionRow::Measure(measure))
+                if measure.environment.as_ref() == Some(own) && measure.closure.is_none() =>
+            {
+                self.add_object("protective measures", &measure.id);
+            }
+            // Parts of the objects above, history, and rows of other environments.
+            AreaRow::Transit(_)
+            | AreaRow::Pki(_)
+            | AreaRow::Ssh(_)
+            | AreaRow::Leases(_)
+            | AreaRow::Stores(_)
+            | AreaRow::Pipelines(_)
+            | AreaRow::BreakGlass(_)
+            | AreaRow::Protection(_)
+            | AreaRow::Offboarding(_) => {}
+            // Removed with the environment.
+            AreaRow::Scan(_) | AreaRow::Posture(_) => {}
+            // These belong to the cluster. Policies and the retention of audit records may name an environment that does not exist.
+            AreaRow::Acl(_)
+            | AreaRow::AuditStreams(_)
+            | AreaRow::Archive(_)
+            | AreaRow::Entities(_)
+            | AreaRow::Proofs(_)
+            | AreaRow::Credentials(_)
+            | AreaRow::Lockout(_)
+            | AreaRow::People(_) => {}
+        }
+    }
+
+    fn add_path(&mut self, kind: &'static str, path: &str) {
+        let (desk, environment) = (self.desk, &self.environment.about.name);
+        self.add(kind, path, || desk.state.judge(&desk.asking(), Capability::List, Some(environment), path).is_allowed());
+    }
+
+    fn add_object(&mut self, kind: &'static str, name: &dyn Display) {
+        let (desk, environment) = (self.desk, &self.environment.about.name);
+        self.add(kind, &name.to_string(), || desk.permit_system(Capability::Governance, environment.as_str()).is_ok());
+    }
+
+    fn add(&mut self, kind: &'static str, name: &str, is_visible: impl FnOnce() -> bool) {
+        let names = self.by_kind.entry(kind).or_default();
+        if names.len() <= NAMED_MAX && is_visible() {
+            names.insert(name.to_owned());
+        }
+    }
+}

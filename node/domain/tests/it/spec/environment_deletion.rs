@@ -1,0 +1,119 @@
+//! Deleting an environment, and using its name again.
+
+use super::matrix::samples::{Sample, sample};
+use super::world::{HOME, wrapped_key};
+use super::*;
+use crate::invariants::holds;
+use node_domain::areas::{AreaRow, audit_streams::AuditStreamsRow};
+use node_domain::command::Selection;
+use node_domain::guard::{EnvironmentChange, GuardCommand};
+use node_domain::keys::{KeysCommand, KeysPiece, KeysUpkeep, WrappedRoots};
+use node_domain::operation::{LIFECYCLE_LEVEL, Operation};
+use node_domain::state::Piece;
+use node_domain::{Command, limits};
+use proto_record::codec::{self, Kind};
+
+fn upgraded() -> Fact {
+    members::all_understand(LIFECYCLE_LEVEL)
+}
+
+fn delete_environment(name: &str) -> Request {
+    keys::ask(KeysCommand::DeleteEnvironment { environment: environment(name) })
+}
+
+fn recreate(version: u32) -> Request {
+    let (environment, wrapped_key) = (environment(HOME), wrapped_key("new"));
+    keys::ask(KeysCommand::RecreateEnvironment { environment, id: [3; 16], description: String::new(), version, wrapped_key })
+}
+
+#[test]
+fn an_environment_is_deleted_once_every_version_is_destroyed() {
+    let world = given([upgraded(), added("a", 1), added("a", 2), done(rename("a", "b"))]);
+    let world = world.when("root", delete_environment(HOME)).then_fails_with("in use by secrets (b)").and(done(destroy("b")));
+    let world = world.when("root", delete_environment(HOME)).then_fails_with("deleted secrets that are not destroyed (b)");
+    let asked = world.and(done(destroy_those("b", these(&[1])))).when("root", delete_environment(HOME));
+    asked
+        .recording(["environment.delete production - done"])
+        .when("root", read("b"))
+        .then_refuses("environment production does not exist");
+}
+
+#[test]
+fn a_refusal_names_only_what_the_caller_may_list() {
+    given([upgraded(), added("a", 1), added("b", 1), granted("ana", "environments", "*"), granted("ana", "list", "b")])
+        .when("ana", delete_environment(HOME))
+        .then_fails_with("in use by secrets (b)");
+}
+
+#[test]
+fn nothing_that_a_lagging_node_encrypted_for_the_old_environment_enters_the_new_one() {
+    let mut world = given([upgraded()]);
+    let sealed = world.seal("late");
+    let environments = world.state.environments().map(|home| (home.about.name.clone(), home.about.keys.clone())).collect();
+    let wrapped = WrappedRoots { environments, system: Vec::new() };
+    let world = world.and(done(delete_environment(HOME))).when("root", create_environment(HOME)).then_fails_with("try again");
+    let world = world.and(done(recreate(2))).when("root", put_sealed("a", |_| sealed)).then_fails_with("does not have");
+    let world = world.when("root", keys::rotate(HOME, 2)).then_fails_with("is at v2");
+    world.when("nobody", keys::upkeep(KeysUpkeep::RotateRoot { version: 2, wrapped })).then_fails_with("it will be retried");
+}
+
+#[test]
+fn a_deletion_makes_room_at_the_limit() {
+    let mut world = given([upgraded()]);
+    for at in 2..limits::ENVIRONMENTS_MAX {
+        world = world.when_unchecked("root", create_environment(format!("e{at}").leak()));
+    }
+    let world = world.when("root", create_environment("more")).then_fails_with("limit");
+    world.and(done(delete_environment("e2"))).when("root", create_environment("more")).then_is_done();
+}
+
+#[test]
+fn a_deletion_bypasses_no_other_control() {
+    let change = EnvironmentChange { approvals: Some(2) };
+    let strict = guard::guard(GuardCommand::SetEnvironment { environment: environment(HOME), change });
+    for (request, why) in
+        [(keys::seal(HOME), "is sealed"), (strict, "the approvals"), (list_environments(), "would lead to staging")]
+    {
+        given([upgraded(), granted("ana", "environments", HOME), done(request)])
+            .when("ana", delete_environment(HOME))
+            .then_fails_with(why);
+    }
+    given([upgraded(), done(create_environment("vault"))]).when("root", delete_environment("vault")).then_fails_with("Vault API");
+    given([members::all_understand(LIFECYCLE_LEVEL - 1)]).when("root", delete_environment(HOME)).then_fails_with("feature level");
+}
+
+/// Whatever an operation stores about an environment either prevents its deletion, is removed with it, or is listed here.
+#[test]
+fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
+    let (mut deletions, mut leftovers) = (0, Vec::new());
+    let full = matrix::full_world().uncompared();
+    for operation in Operation::ALL.iter().copied() {
+        let (Sample::Asked(request) | Sample::Itself(request)) = sample(operation) else { continue };
+        let mut world = full.clone().when("root", request).and(upgraded());
+        let secrets = world.state.environment(&environment(HOME)).unwrap().secrets.clone();
+        for path in secrets.keys().cloned() {
+            let destroy = Command::Destroy { environment: environment(HOME), path, versions: Selection::All };
+            world = world.when("root", Box::new(|_| destroy)).world;
+        }
+        let asked = world.when("root", delete_environment(HOME));
+        if asked.answer.is_ok() {
+            deletions += 1;
+            assert_eq!(asked.world.state.check_digest(), Ok(()), "{operation:?}");
+            let named =
+                asked.world.state.pieces().filter(|piece| holds(&codec::encode(Kind::StatePiece, piece), b"\x0aproduction"));
+            leftovers.extend(named.filter(|piece| !may_remain(piece)).map(|piece| format!("{operation:?}: {piece:?}")));
+        }
+    }
+    assert!(deletions > 100 && leftovers.is_empty(), "after {deletions} deletions: {leftovers:#?}");
+}
+
+fn may_remain(piece: &Piece) -> bool {
+    use node_domain::guard::GuardPiece;
+    match piece {
+        Piece::Keys(KeysPiece::Deleted(..)) | Piece::Policy(_) | Piece::Token(_) => true,
+        Piece::Guard(GuardPiece::Promotion(plan)) => !plan.is_open(plan.created),
+        Piece::Guard(GuardPiece::Alert(_) | GuardPiece::Rule(_)) => true,
+        Piece::Area(row) => matches!(**row, AreaRow::AuditStreams(AuditStreamsRow::Retention(..))),
+        _ => false,
+    }
+}
