@@ -74,6 +74,8 @@ class Masking(PipelineCase):
                 ("--mask -- echo 154329 > file", "1***9\n", True),
                 ("--quiet -- echo 154329 | cat > file", "1***9\n", True),
                 ("--no-mask -- echo 154329 | cat > file", "154329\n", False),
+                ("-- echo 154329 | gzip > file.gz && gunzip -f file.gz", "154329\n", False),
+                ("--mask -- echo 154329 | gzip > file.gz && gunzip -f file.gz", "1***9\n", True),
                 ("-- echo 1 | cat > file", "1\n", False),
                 ("-- sh -c 'echo 154329; echo 154329 >&2' > file", "154329\n", True),
             ]:
@@ -81,6 +83,18 @@ class Masking(PipelineCase):
                     said = self.job(f"{command} {rest}").stderr
                     self.assertEqual((self.read("file"), "masking replaced" in said), (content, is_reported), said)
                     self.assertNotIn("154329", said)
+
+    def test_the_command_fails_if_default_masking_changed_what_a_program_loads(self):
+        self.put("db", {"port": 5432})
+        for command in [RUN, PIPELINE]:
+            for rest, code in [
+                ("-- echo 5432 | openssl sha256", 1),
+                ("--mask -- echo 5432 | openssl sha256", 0),
+                ("-- echo 1 | openssl sha256", 0),
+                ("-- echo 5432 | tee file", 0),
+            ]:
+                done = self.job(f"set -o pipefail; {command} {rest}")
+                self.assertEqual((done.returncode, "data that openssl received" in done.stderr), (code, bool(code)), rest)
 
     def test_a_file_that_gets_both_streams_is_a_log(self):
         self.put("key", "s3cr3t-value")

@@ -1,5 +1,6 @@
 //! Programs that `holdfast` starts and stays beside: their output, their signals and their end.
 
+mod data_pipe;
 mod output;
 mod signals;
 mod tree;
@@ -125,11 +126,12 @@ impl Child {
         self.descendants.extend(current);
     }
 
-    /// Waits until the output of the exited program has been passed on.
-    pub(crate) async fn drain(&mut self) {
-        if let Some(output) = self.output.take() {
-            output.drain().await;
-        }
+    /// Waits until the output of the exited program has been passed on. Returns `status`, or a failure if masking has corrupted data.
+    pub(crate) async fn drain(&mut self, status: ExitStatus) -> ExitStatus {
+        let Some(output) = self.output.take() else { return status };
+        let is_corrupted = output.drain().await;
+        // A wait status has the exit code in its second byte.
+        if is_corrupted && status.success() { ExitStatus::from_raw(1 << 8) } else { status }
     }
 
     fn pid(&self) -> Option<Pid> {

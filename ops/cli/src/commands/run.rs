@@ -67,7 +67,7 @@ pub(crate) struct Run {
     #[arg(long)]
     pass_token: bool,
     /// Replace secret values in the program's output with ***. This is the default when CI is set, except for standard output that is
-    /// redirected to a file.
+    /// redirected to a file or piped to a compressor.
     #[arg(long, overrides_with = "no_mask")]
     mask: bool,
     /// Do not mask, even when CI is set.

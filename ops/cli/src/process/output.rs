@@ -15,8 +15,13 @@ use std::{
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use crate::masking::{Mask, Masker, Scope};
+use super::data_pipe;
+use crate::{
+    masking::{Mask, Masker, Scope},
+    output::to_stderr,
+};
 
+const STDOUT: &str = "standard output";
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// A daemon that the program left behind keeps the pipes open. Its output is passed on for this long after the program's exit.
@@ -47,8 +52,12 @@ impl MaskedOutput {
         }
         if mask.scope == Scope::Logs && (of_stdout.is_file() || of_stdout.file_type().is_block_device()) {
             mask.out.note("standard output is a file, so it is not masked; add --mask if that file is a log");
+        } else if mask.scope == Scope::Logs
+            && let Some(archiver) = data_pipe::archiver()
+        {
+            mask.out.note(&format!("standard output goes to {archiver}, so it is not masked; add --mask if it is a log"));
         } else {
-            command.stdout(output.pipe_to(stdout, "standard output")?);
+            command.stdout(output.pipe_to(stdout, STDOUT)?);
         }
         command.stderr(output.pipe_to(stderr, "standard error")?);
         Ok(output)
@@ -67,17 +76,28 @@ impl MaskedOutput {
     }
 
     /// Passes on the rest, and then warns if the output was changed. An earlier warning could land inside one of the program's lines.
-    pub(super) async fn drain(self) {
+    /// Returns whether data was changed although the user did not ask for masking.
+    pub(super) async fn drain(self) -> bool {
         self.exited.get_or_init(Instant::now);
         let MaskedOutput { mask, threads, .. } = self;
         let join = move || {
             let changed: Vec<_> = threads.into_iter().filter_map(|thread| thread.join().ok().flatten()).collect();
+            if mask.scope == Scope::Logs
+                && changed.contains(&STDOUT)
+                && let Some(consumer) = data_pipe::consumer()
+            {
+                to_stderr(&format!(
+                    "error: masking replaced secret values in the data that {consumer} received. Add --no-mask, or --mask if that is intended"
+                ));
+                return true;
+            }
             if !changed.is_empty() {
                 let advice = if mask.scope == Scope::Logs { "; if that is data and not a log, add --no-mask" } else { "" };
                 mask.out.warn(&format!("masking replaced secret values in the program's {}{advice}", changed.join(" and ")));
             }
+            false
         };
-        let _ = tokio::task::spawn_blocking(join).await;
+        tokio::task::spawn_blocking(join).await.unwrap_or(false)
     }
 }
 

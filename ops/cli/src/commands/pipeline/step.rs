@@ -121,7 +121,7 @@ pub(super) async fn execute(
     let mask = masking.map(|scope| Mask::new(&run.settings.out, scope, &secrets.masked));
     let mut child = Child::spawn(command, mask.as_ref()).map_err(|error| launch.failure(&error))?;
     let (mut heartbeat, mut is_cancelled) = (pin!(run.keep_alive()), false);
-    let status = loop {
+    let mut status = loop {
         tokio::select! {
             status = child.wait() => break status.map_err(|error| Failure::io("cannot wait for the program", &error))?,
             signal = signals.next() => {
@@ -143,7 +143,7 @@ pub(super) async fn execute(
         }
     };
     tokio::select! {
-        () = child.drain() => {}
+        drained = child.drain(status) => status = drained,
         // The reader of the output may have stalled.
         () = stop.then(|()| tokio::time::sleep(Duration::from_secs(2))) => {}
     }

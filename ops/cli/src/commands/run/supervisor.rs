@@ -82,12 +82,12 @@ impl Supervisor<'_> {
         let mut signals = Signals::listen()?;
         let mut program = self.start(&first, &first)?;
         let (sender, newest) = watch::channel(first);
-        let status = tokio::select! {
+        let mut status = tokio::select! {
             status = self.supervise(&mut program, &mut signals, newest) => status?,
             never = updates.publish(&sender), if self.on_change.is_some() => match never {},
         };
         tokio::select! {
-            () = program.child.drain() => {}
+            drained = program.child.drain(status) => status = drained,
             // The reader of the output may have stalled.
             _ = signals.next_stop().then(|_| tokio::time::sleep(Duration::from_secs(2))) => {}
         }
@@ -189,7 +189,7 @@ impl Supervisor<'_> {
         tokio::select! {
             biased;
             _ = signals.next_stop() => return Ok(Some(status)),
-            () = program.child.drain() => {}
+            _ = program.child.drain(status) => {}
         }
         let (old, new) = (Arc::clone(&program.started_with), Arc::clone(&newest.borrow()));
         *program = self.start(&new, &old).or_else(|failure| {
