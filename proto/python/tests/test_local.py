@@ -51,6 +51,21 @@ def test_the_local_server_is_shared_private_and_survives_what_happens_on_a_lapto
     assert certificate.read_text() != old
 
 
+def test_each_process_and_each_missing_secret_name_the_local_store_unless_it_was_chosen(server, monkeypatch, caplog):
+    notice = "no Holdfast cluster is configured"
+    # An earlier process has created it.
+    server.start()
+    caplog.clear()
+    with monkeypatch.context() as chosen, pytest.raises(holdfast.SecretNotFoundError) as missing:
+        chosen.setenv("HOLDFAST_LOCAL", "on")
+        read()
+    assert notice not in caplog.text + str(missing.value)
+    for _ in range(2):
+        with pytest.raises(holdfast.SecretNotFoundError, match=notice):
+            read()
+    assert caplog.text.count(notice) == 1
+
+
 def test_it_can_be_turned_off():
     with pytest.raises(holdfast.SecretsManagementError, match="HOLDFAST_LOCAL is off"):
         read()

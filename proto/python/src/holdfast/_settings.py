@@ -1,5 +1,7 @@
 """Finds the cluster and the credentials: arguments, environment variables, a development session, then the profile."""
 
+import functools
+import logging
 import os
 import re
 from collections.abc import Sequence
@@ -31,6 +33,8 @@ class Settings:
     key_file: File | None = None
     server_name: str | None = None
     is_local: bool = False
+    # Added to every "not found" error.
+    not_found_advice: str = ""
     renew_token: bool = False
     session: SessionCache | None = None
 
@@ -104,8 +108,21 @@ def _local(environment: str | None) -> Settings:
         raise misconfigured(f"HOLDFAST_LOCAL must be on or off, not {switch!r}")
     from .local import LocalServer
 
-    profile = _read_profile(LocalServer().start().profile)
-    return replace(profile, environment=environment or profile.environment, is_local=True)
+    server = LocalServer().start()
+    profile = _read_profile(server.profile)
+    advice = "" if variable("HOLDFAST_LOCAL") else _announce_local(server.directory)
+    return replace(profile, environment=environment or profile.environment, is_local=True, not_found_advice=advice)
+
+
+@functools.cache
+def _announce_local(directory: Path) -> str:
+    """Warns once in each process, because a deployment that has lost its configuration would otherwise look empty."""
+    notice = (
+        f"no Holdfast cluster is configured, so secrets are stored on this machine, in {directory}. "
+        "Set HOLDFAST_ADDR or HOLDFAST_CONFIG to use a cluster, or HOLDFAST_LOCAL=on if this is intended"
+    )
+    logging.getLogger("holdfast").warning("%s", notice)
+    return notice
 
 
 def _from_variables() -> Settings:

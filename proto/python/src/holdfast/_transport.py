@@ -187,6 +187,8 @@ class Transport:
                 document = problem.document
                 if not _is_transient(document):
                     advice = token_advice if document["reason"] == "unauthenticated" else ""
+                    if document["status"] == 404:
+                        advice = self.settings.not_found_advice
                     refusal = from_problem(document, headers["idempotency-key"], advice)
                     refusal.outcome_unknown |= maybe_done and request.method != "GET" and refusal.status == 401
                     raise refusal from None

@@ -118,8 +118,6 @@ class LocalServer:
         client, peer = _free_ports(0)
         _run("kit", "--out", str(draft), "--node", f"id=1,zone=local,client=127.0.0.1:{client},peer=127.0.0.1:{peer}")
         draft.rename(self._kit)
-        if self.directory == state_directory() / "local":
-            _log.warning("no Holdfast cluster is configured, so secrets are stored on this machine, in %s", self.directory)
 
     def _launch(self) -> None:
         port_file = self.directory / "port"
