@@ -38,6 +38,7 @@ install -D -m 755 -t "$tree/usr/share/holdfast" ops/verify-journal.py ops/audit/
 # The gRPC contract. The examples expect it in ../../proto.
 install -D -m 644 -t "$tree/usr/share/holdfast/proto" proto/proto/{buf.yaml,service-config.json}
 install -D -m 644 -t "$tree/usr/share/holdfast/proto/holdfast/v1" proto/proto/holdfast/v1/*.proto
+(umask 022 && proto/java-contract.sh "$tree/usr/share/holdfast/proto-java")
 install -D -m 644 -t "$tree/usr/share/holdfast/examples/go" proto/examples/go/{buf.gen.yaml,go.mod,main.go}
 install -D -m 644 -t "$tree/usr/share/holdfast/examples/node" proto/examples/node/{main.js,package.json}
 # The whole manual, so that every link in it leads somewhere. Links of the README begin at the root of the sources.

@@ -129,6 +129,8 @@ with_conda() {
 with_grpc_tools() {
     local tools
     tools=$(cluster-tests/testkit/install.sh grpc) || return
+    { type protoc javac && [ -e /usr/share/java/protobuf.jar ]; } &> /dev/null ||
+        not_checked "generated Java; it needs Debian's default-jdk-headless, protobuf-compiler and libprotobuf-java"
     GRPC_TOOLS=$tools python3 -B -m unittest discover -s cluster-tests/grpc
 }
 
