@@ -68,7 +68,7 @@ use proto_client::{Client, v1};
 use crate::{
     exit::{self, Doing, Failure},
     output,
-    secret_path::relative,
+    secret_path::{may_be_environment, relative},
     settings::Session,
 };
 
@@ -425,10 +425,4 @@ async fn folder_of(session: &Session, client: &Client, prefix: Option<&str>) -> 
 /// The condition of `--if-version`.
 fn expectation(version: Option<u64>) -> Option<v1::Expectation> {
     version.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) })
-}
-
-/// Whether an environment can be called so; a path may hold colons, too.
-pub(crate) fn may_be_environment(name: &str) -> bool {
-    name.starts_with(|first: char| first.is_ascii_lowercase())
-        && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
 }

@@ -23,7 +23,7 @@ pub struct ObjectCatalog {
 }
 
 /// The fields that identify an object.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct ObjectKey(pub BTreeMap<String, String>);
 
 impl ObjectKey {

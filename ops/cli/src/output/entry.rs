@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::{Output, table, time};
 use crate::{
-    commands::may_be_environment,
     exit::{Exit, Failure},
+    secret_path::may_be_environment,
 };
 
 /// The entry that was asked for.

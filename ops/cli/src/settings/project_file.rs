@@ -10,10 +10,10 @@ use std::{
 use serde::Deserialize;
 
 use crate::{
-    commands::may_be_environment,
     documents::{toml, typed},
     exit::Failure,
     input,
+    secret_path::may_be_environment,
     templates::TemplateConfig,
 };
 

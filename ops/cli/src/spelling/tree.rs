@@ -72,7 +72,7 @@ fn with_standard_commands(mut root: Command, declared: &Command) -> Command {
     }
     for getter in GETTERS {
         root = edit(root, getter.group, &|group| {
-            let get = get_command(copy(&group, "list"), getter);
+            let get = entry_command(copy(&group, "list"), getter);
             insert(group, "get", get)
         });
     }
@@ -83,7 +83,7 @@ fn group(path: &'static str, about: &'static str) -> Command {
     Command::new(split(path).1).about(about).subcommand_required(true).arg_required_else_help(true)
 }
 
-fn get_command(list: Command, Getter { group, noun, keys, example }: &Getter) -> Command {
+fn entry_command(list: Command, Getter { group, noun, keys, example }: &Getter) -> Command {
     let value_name = if keys.contains(&"id") { "ID" } else { "NAME" };
     list.about(format!("Show one {noun}"))
         .long_about(None)

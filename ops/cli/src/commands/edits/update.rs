@@ -14,6 +14,7 @@ use crate::{
     input,
     output::time,
     settings::Session,
+    spelling::standard_flag,
 };
 
 const KEYS: [&str; 2] = ["authority", "name"];
@@ -22,7 +23,7 @@ const KEYS: [&str; 2] = ["authority", "name"];
 pub(super) fn command(kind: &Kind, model: &Command) -> Command {
     let lent = |id: &str| model.get_arguments().find(|argument| argument.get_id() == id);
     let keys = KEYS.into_iter().filter_map(lent).cloned();
-    let flags = kind.flags().flat_map(|flag| arguments(flag, lent(flag.0).expect("the table names flags that exist")));
+    let flags = kind.flags().flat_map(|flag| arguments(kind.noun, flag, lent(flag.0).expect("the table names flags that exist")));
     let repeated = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Append);
     let unset = repeated("unset").value_name("FLAG").value_delimiter(',').help("Remove what this flag has set");
     let set = repeated("set").value_name("FIELD=VALUE").help("Set a field of the API that has no flag; repeat it for a list");
@@ -45,7 +46,7 @@ fn actions(form: Form) -> &'static [&'static str] {
     }
 }
 
-fn arguments((id, _, form): Flag, model: &Arg) -> impl Iterator<Item = Arg> {
+fn arguments(noun: &'static str, (id, _, form): Flag, model: &Arg) -> impl Iterator<Item = Arg> {
     // clap takes only names that live as long as the program.
     let lasting = |text: String| -> &'static str { text.leak() };
     actions(form).iter().map(move |action| {
@@ -59,7 +60,7 @@ fn arguments((id, _, form): Flag, model: &Arg) -> impl Iterator<Item = Arg> {
                 argument.long(lasting(long.to_owned())).help(help[..end].to_owned())
             }
             _ => argument
-                .long(lasting(format!("{action}-{long}")))
+                .long(lasting(format!("{action}-{}", standard_flag(noun, long).unwrap_or(long))))
                 .help(format!(
                     "{} this {long}{}",
                     if *action == "add" { "Add" } else { "Remove" },
@@ -93,7 +94,9 @@ impl Update {
         let kind = KINDS.iter().find(|kind| kind.noun == noun)?;
         let named = |flag: Flag| {
             let argument = command.get_arguments().find(|argument| argument.get_id().as_str() == format!("set:{}", flag.0))?;
-            Some((argument.get_long()?.to_owned(), flag))
+            // The alias of a declared flag is its standard spelling.
+            let standard = argument.get_all_aliases().and_then(|aliases| aliases.first().copied());
+            Some((standard.or(argument.get_long())?.to_owned(), flag))
         };
         Some(Update { kind, matches: matches.clone(), names: kind.flags().filter_map(named).collect() })
     }
