@@ -121,7 +121,7 @@ fn a_profile_can_require_a_second_factor_or_a_signature() {
     let enrolled = ["ben", "cat"].into_iter().fold(given([people()]), |world, who| world.and(with_second_factor(who)));
     let world = enrolled.and(done(put_profile(Profile { require_mfa: true, ..profile() })));
     let world = world.when("ana", request()).then_fails_with("requires a login with a second factor");
-    world.when("ana", crate::spec::identity::enrol("ana")).then_fails_with("a password alone cannot enrol one");
+    world.when("dan", crate::spec::identity::enrol("dan")).then_fails_with("a password alone cannot enrol one");
     let signers = ["ben", "cat"].map(|who| Approver { name: principal(who), ssh_keys: vec![format!("ssh-ed25519 {who}")] });
     let signed = |key: &str| {
         let signature = Some(Signature { armored: "signature".into(), text: "text".into(), key: format!("ssh-ed25519 {key}") });
