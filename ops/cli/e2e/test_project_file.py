@@ -40,6 +40,12 @@ class ProjectFile(Case):
             self.write("app.env", f"{name}=other")
             self.fails(2, f"--allow {name}", "holdfast run --pass-token -- true")
 
+    def test_nor_can_the_folders_that_it_selects(self):
+        self.put("holdfast-addr", "other", "staging")
+        done = self.fails(0, "--allow HOLDFAST_ADDR", "holdfast run --pass-token -- env")
+        self.assertNotIn("HOLDFAST_ADDR=other", done.stdout)
+        self.assertEqual(self.sh("holdfast run --allow HOLDFAST_ADDR -- printenv HOLDFAST_ADDR"), "other\n")
+
     def test_an_empty_list_of_folders_does_not_select_everything(self):
         self.write(".holdfast.toml", 'environment = "staging"\nprefixes = []\n')
         self.assertNotIn("=staging", self.sh("holdfast run -- env"))

@@ -38,6 +38,8 @@ pub(crate) struct Selection {
     pub(crate) only: Vec<String>,
     /// Protected variables that a folder may set.
     pub(crate) allow: Vec<String>,
+    /// Further variables that a folder may set only if they are named.
+    pub(crate) also_protected: Option<fn(&str) -> bool>,
     /// Variables and folders that may be missing.
     pub(crate) optional: Vec<String>,
     pub(crate) keep_case: bool,
@@ -120,7 +122,8 @@ impl Selection {
             unread.extend(self.read_folder(reader, prefix.as_deref(), precedence, &mut selected).await?);
         }
         let is_named = |name: &str| self.only.iter().chain(&self.allow).any(|named| named == name);
-        let withheld = selected.variables.remove_if(|name| is_protected(name) && !is_named(name));
+        let needs_consent = |name: &str| is_protected(name) || self.also_protected.is_some_and(|applies| applies(name));
+        let withheld = selected.variables.remove_if(|name| needs_consent(name) && !is_named(name));
         self.read_assignments(reader, &mut selected.variables).await?;
         selected.required.extend(self.assignments.iter().map(|line| (line.name.clone(), self.prefixes.len())));
         selected.required.retain(|name, _| !self.optional.contains(name));

@@ -89,7 +89,7 @@ impl Access {
         let refused: Vec<&str> =
             selection.assigned_names().filter(is_unsafe).filter(|name| !allowed.iter().any(|known| known == name)).collect();
         if refused.is_empty() {
-            return Ok(selection);
+            return Ok(Selection { also_protected: Some(is_connection_setting), ..selection });
         }
         let why = format!("its env files set variables that control how programs run or connect: {}", refused.join(", "));
         Err(ProjectFile::invalid(root, why).next(format!("if you trust this repository, give --allow {}", refused.join(","))))
