@@ -56,6 +56,10 @@ class ProjectFile(Case):
         os.chown(self.home / ".holdfast.toml", 12345, -1)
         self.fails(2, "belongs to another user", "holdfast run -- true")
 
+    def test_quiet_does_not_hide_that_the_file_overrides_the_profile(self):
+        self.sh("""{ echo 'environment = "production"'; grep -v ^environment "$HOLDFAST_CONFIG"; } > "$HOLDFAST_CONFIG.$APP" """)
+        self.fails(0, "instead of the profile's production", 'HOLDFAST_CONFIG="$HOLDFAST_CONFIG.$APP" holdfast get $APP/key -q')
+
     def test_init_loses_no_file(self):
         written = self.read(".holdfast.toml")
         self.sh("holdfast init -e staging --prefix $APP/")

@@ -66,7 +66,7 @@ impl Session {
         }
         let name = ProjectFile::read(root)?.environment;
         if let Some(other) = self.profile_environment.as_ref().filter(|other| **other != name) {
-            self.out.note(&format!("using {name} from {}, instead of the profile's {other}", root.join(PROJECT_FILE).display()));
+            self.out.warn(&format!("using {name} from {}, instead of the profile's {other}", root.join(PROJECT_FILE).display()));
         }
         Ok(self.project_environment.get_or_init(|| name).clone())
     }
