@@ -60,6 +60,11 @@ class ProjectFile(Case):
         self.sh("""{ echo 'environment = "production"'; grep -v ^environment "$HOLDFAST_CONFIG"; } > "$HOLDFAST_CONFIG.$APP" """)
         self.fails(0, "instead of the profile's production", 'HOLDFAST_CONFIG="$HOLDFAST_CONFIG.$APP" holdfast get $APP/key -q')
 
+    def test_an_import_outside_its_folders_is_pointed_out(self):
+        self.write(".env", "$APP_NAME=value")
+        self.fails(0, f"did you mean --prefix {self.app}/?", "holdfast import .env --dry-run")
+        self.assertNotIn("warning", self.sh("holdfast import .env --prefix $APP 2>&1"))
+
     def test_init_loses_no_file(self):
         written = self.read(".holdfast.toml")
         self.sh("holdfast init -e staging --prefix $APP/")
