@@ -62,6 +62,11 @@ class Folders(CommandCase):
         self.fill({"api-key": "1", "api/key": "2"})
         self.fails(2, "api-key and api/key", "echo API_KEY=3 | holdfast import - --format dotenv --overwrite")
 
+    def test_a_new_name_that_is_also_an_environment_is_pointed_out(self):
+        self.fill({"api/a": "1"})
+        self.fails(0, "write staging:api/a", "holdfast cp api/a staging")
+        self.fails(0, "write production:api/a", "holdfast mv api/a production")
+
     def test_help_offers_nothing_that_is_refused(self):
         self.assertNotRegex(self.sh("holdfast export --help && holdfast secret move --help"), "csv|--if-version")
 

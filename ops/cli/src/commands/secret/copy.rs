@@ -77,7 +77,9 @@ impl Copy {
         let (from, to) = self.paths.resolve(session, &client).await?;
         let is_promotion = from.environment != to.environment;
         if !(from.is_folder() || is_promotion || self.overwrite || self.skip_existing || self.paths.dry_run) {
-            return one(session, &client, Verb::Copy, (&from, &to), self.if_version).await;
+            let outcome = one(session, &client, Verb::Copy, (&from, &to), self.if_version).await;
+            self.paths.warn_of_environment(session, &client, &from).await;
+            return outcome;
         }
         if self.if_version.is_some() {
             let why = "it applies to one secret within one environment";
@@ -108,7 +110,9 @@ impl Move {
             return Err(Failure::usage("a secret cannot be moved to another environment", why, next));
         }
         if !from.is_folder() && !self.paths.dry_run {
-            return one(session, &client, Verb::Move, (&from, &to), None).await;
+            let outcome = one(session, &client, Verb::Move, (&from, &to), None).await;
+            self.paths.warn_of_environment(session, &client, &from).await;
+            return outcome;
         }
         let plan = Plan::new(&client, Verb::Move, from, to).await?;
         plan.check_targets_are_free()?;
@@ -121,6 +125,16 @@ impl Move {
 }
 
 impl Paths {
+    /// For one secret, a bare name is a path, as in earlier releases. Asked last, because a token may have only one use.
+    async fn warn_of_environment(&self, session: &Session, client: &Client, from: &Location) {
+        if matches!(Location::of_environment(client, &self.to).await, Ok(Some(_)))
+            && matches!(Location::of_environment(client, &from.path).await, Ok(None))
+        {
+            let (to, Location { environment, path }) = (&self.to, from);
+            session.out.warn(&format!("{to} was used as a path in {environment}; for the environment, write {to}:{path}"));
+        }
+    }
+
     /// Either both are folders, or neither is.
     async fn resolve(&self, session: &Session, client: &Client) -> Result<(Location, Location), Failure> {
         let from = if self.recursive || matches!(self.from.as_str(), "" | "/") {
