@@ -284,6 +284,7 @@ fn facts(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
             ("principal", token.principal.clone()),
             ("person", token.display_name.clone()),
             ("policies", token.policies.join(", ")),
+            ("inherited", token.identity_policies.join(", ")),
             ("roles", token.roles.join(", ")),
             ("created", format!("{} by {}", time::local(token.created_at_ms), token.created_by)),
             ("expires", time::end(token.expires_at_ms)),
