@@ -24,6 +24,10 @@ class Spellings(Case):
             self.assertIn(self.app, self.sh(f"holdfast {group} show {name}"))
             self.fails(3, f"holdfast {group} list", f"holdfast {group} rm {name} --yes && holdfast {group} get {name}")
 
+    def test_a_path_in_place_of_a_verb_leads_to_the_command(self):
+        self.fails(2, "holdfast secret readers PATH", "holdfast audit $APP/a")
+        self.fails(2, "holdfast rotate now PATH", "holdfast rotate $APP/a")
+
     def test_first_guesses_work_and_create_replaces_nothing(self):
         self.sh("printf one | holdfast create $APP/a - && printf two | holdfast set $APP/a -")
         self.fails(6, "exists", "printf three | holdfast add $APP/a -")

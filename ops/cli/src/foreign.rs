@@ -49,6 +49,11 @@ fn ours(word: &str, usage: &str, root: &clap::Command) -> Option<String> {
     if matches!(names.as_slice(), [] | ["secret"]) {
         return WORDS.iter().find(|(theirs, _)| theirs.contains(&word)).map(|(_, ours)| (*ours).to_owned());
     }
+    match (names.as_slice(), word.contains(['/', ':'])) {
+        (["audit"], true) => return Some("`holdfast secret readers PATH`, or `holdfast audit query` for all records".to_owned()),
+        (["rotate"], true) => return Some("`holdfast rotate now PATH`".to_owned()),
+        _ => {}
+    }
     let (_, verbs) = VERBS.iter().find(|(theirs, _)| theirs.contains(&word))?;
     let verb = verbs.iter().find_map(|verb| noun.find_subcommand(verb))?;
     Some(format!("`holdfast {} {}`", names.join(" "), verb.get_name()))
