@@ -67,6 +67,12 @@ class Folders(CommandCase):
         self.fails(0, "write staging:api/a", "holdfast cp api/a staging")
         self.fails(0, "write production:api/a", "holdfast mv api/a production")
 
+    def test_skip_existing_keeps_the_approvals_of_an_empty_environment(self):
+        self.fill({"a": "1"})
+        self.sh("holdfast export --all --prefix $APP | sed s/$APP/$APP-new/ > all.json")
+        self.sh("holdfast env create $APP-new && holdfast env set $APP-new --approvals 2")
+        self.assertIn("1 written, 0 unchanged, 1 skipped", self.sh("holdfast import --all all.json --skip-existing"))
+
     def test_help_offers_nothing_that_is_refused(self):
         self.assertNotRegex(self.sh("holdfast export --help && holdfast secret move --help"), "csv|--if-version")
 

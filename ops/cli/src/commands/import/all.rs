@@ -89,8 +89,9 @@ impl Importer<'_> {
             return Ok(Outcome::Unchanged);
         }
         // An empty environment is a default one, or was created by an interrupted run.
-        if let Some(kept) =
-            current.filter(|known| known.secrets > 0).and_then(|_| self.keep_existing("its required approvals differ"))
+        if let Some(kept) = current
+            .filter(|known| known.secrets > 0 || self.options.skip_existing)
+            .and_then(|_| self.keep_existing("its required approvals differ"))
         {
             return kept;
         }
