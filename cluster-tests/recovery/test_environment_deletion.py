@@ -50,6 +50,18 @@ class EnvironmentDeletion(Case):
         self.assertEqual(newest.get("db", "-e", "qa"), "new")
         self.assertNotIn("unused", newest.run("env", "list"))
 
+    def test_audit_questions_do_not_hide_the_reads_of_a_deleted_environment(self):
+        cluster = self.cluster()
+        cluster.run("env", "create", "qa")
+        cluster.run("policy", "put", "testers", "--allow", "qa:db:read")
+        cluster.run("machine", "create", "tester", "--policy", "testers")
+        cluster.put("qa:db", "old")
+        cluster.get("qa:db")
+        cluster.run("secret", "destroy", "qa:db", "--all")
+        cluster.run("env", "delete", "qa")
+        self.assertIn("secret.read", cluster.run("audit", "query", "--subject", "qa:db"))
+        self.assertIn("machine/tester", cluster.run("audit", "access", "qa:db", "--since", "1h"))
+
     def snapshot(self, cluster):
         for address in cluster.addresses:
             cluster.run("--addr", address, "cluster", "snapshot")

@@ -7,6 +7,7 @@ mod evidence;
 mod export;
 mod history;
 mod lines;
+mod location;
 mod prove;
 mod reader_list;
 mod readers;

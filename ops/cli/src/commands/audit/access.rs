@@ -8,8 +8,8 @@ use futures::TryStreamExt;
 use proto_client::v1;
 use serde_json::{Value, json};
 
+use super::location;
 use crate::{
-    commands::located,
     exit::{Doing, Exit, Failure},
     output::{coverage, people, table, time},
     settings::Session,
@@ -68,7 +68,7 @@ pub(crate) struct Inventory {
 
 impl Access {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (environment, path) = located(session, &session.client().await?, &self.path).await?;
+        let (environment, path) = location::resolve(session, &self.path, 0).await?;
         show(session, v1::ListAccessRequest { environment, path, capabilities: self.capabilities, ..self.filter.request() }).await
     }
 }

@@ -4,6 +4,7 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::json;
 
+use super::location;
 use crate::{
     advice::environments,
     commands::{folder, located},
@@ -157,7 +158,7 @@ pub(crate) struct Totals {
 impl Totals {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, named) = located(session, &client, &self.prefix).await?;
+        let (environment, named) = location::resolve(session, &self.prefix, self.since.since.unwrap_or(0)).await?;
         let request = v1::TotalsRequest {
             environment: environment.clone(),
             prefix: folder(&named),

@@ -6,11 +6,10 @@ use serde_json::{Value, json};
 
 use super::detail::summary;
 use super::lines::{self, LineFormat};
-use super::search;
+use super::{location, search};
 use crate::{
     accessor,
     advice::environments,
-    commands::located,
     dev_session::offline_at_ms,
     exit::{Doing, Failure},
     following::{resume, until_broken},
@@ -173,7 +172,7 @@ impl Query {
             "" => String::new(),
             text => accessor::of_token(&session.client().await?, text).await?,
         };
-        let (environment, subject) = place(session, self.subject).await?;
+        let (environment, subject) = place(session, self.subject, self.since.unwrap_or(0)).await?;
         let request = v1::QueryRequest {
             accessor,
             secret_id: self.secret_id,
@@ -213,13 +212,13 @@ type Found = (Vec<v1::AuditRecord>, Option<v1::Coverage>);
 
 /// Environment and subject to search for. The subject may name both, as refusals and alerts do: `production:db/password`. Without an
 /// environment the search covers all of them.
-async fn place(session: &Session, subject: String) -> Result<(String, String), Failure> {
+async fn place(session: &Session, subject: String, from_ms: u64) -> Result<(String, String), Failure> {
     // A checkout must not hide the records of other environments.
     let environment = session.without_project().environment().unwrap_or_default();
     if !subject.contains(':') {
         return Ok((environment, subject));
     }
-    let named = located(session, &session.client().await?, &subject).await;
+    let named = location::resolve(session, &subject, from_ms).await;
     Ok(named.unwrap_or((environment, subject)))
 }
 

@@ -1,0 +1,43 @@
+//! Resolves `environment:path` in audit questions, which may also name a deleted environment.
+
+use proto_client::v1;
+
+use super::search;
+use crate::{
+    advice::environments,
+    exit::{Doing, Failure},
+    secret_path::{may_be_environment, relative},
+    settings::Session,
+};
+
+/// The environment and the path. An environment that was deleted before `from_ms` is not searched for: the archive has no index.
+pub(super) async fn resolve(session: &Session, text: &str, from_ms: u64) -> Result<(String, String), Failure> {
+    if let Some((name, path)) = text.split_once(':').filter(|(name, _)| may_be_environment(name)) {
+        let listed = session.client().await?.environments().list(v1::ListEnvironmentsRequest {}).await;
+        let known = listed.doing(|| format!("access {text}"))?.environments;
+        if known.iter().any(|environment| environment.name == name) || was_deleted(session, name, from_ms).await {
+            return Ok((name.to_owned(), relative(path).to_owned()));
+        }
+        environments::warn_of_prefix(name, path, &known);
+    }
+    Ok((session.environment()?, relative(text).to_owned()))
+}
+
+async fn was_deleted(session: &Session, name: &str, from_ms: u64) -> bool {
+    let request = v1::QueryRequest {
+        environment: name.to_owned(),
+        operation: "environment.delete".to_owned(),
+        outcome: "done".to_owned(),
+        from_ms,
+        limit: 1,
+        ..Default::default()
+    };
+    let mut is_found = false;
+    let visit = |_| {
+        is_found = true;
+        Ok(())
+    };
+    // Older servers do not know the operation.
+    let _ = search::each(session, request, visit).await;
+    is_found
+}
