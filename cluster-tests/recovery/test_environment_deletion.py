@@ -62,6 +62,10 @@ class EnvironmentDeletion(Case):
         self.assertIn("secret.read", cluster.run("audit", "query", "--subject", "qa:db"))
         self.assertIn("machine/tester", cluster.run("audit", "access", "qa:db", "--since", "1h"))
 
+        cluster.run("env", "create", "qa")
+        cluster.put("qa:db", "new")
+        self.assertEqual([gap["kind"] for gap in cluster.json("secret", "readers", "qa:db")["coverage"]["gaps"]], ["deleted"])
+
     def snapshot(self, cluster):
         for address in cluster.addresses:
             cluster.run("--addr", address, "cluster", "snapshot")

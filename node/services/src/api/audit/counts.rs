@@ -1,11 +1,11 @@
 //! Who has read what, and how often.
 
-use super::AuditService;
 use super::coverage::{self, Reach};
 use super::moves::{self, Scope};
-use crate::api::watch::unread;
+use super::{AuditService, offloaded};
+use crate::api::watch::{READ_RECORDS, unread};
 use crate::api::{convert, people};
-use crate::request::{Call, Reply};
+use crate::request::{Call, Reply, ServiceContext};
 use node_core::engine::Engine;
 use node_core::journal_index::{self, Unanswered};
 use node_core::status::Refused;
@@ -15,7 +15,8 @@ use node_domain::members::READERS_LEVEL;
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
 use proto::v1;
-use storage::journal_index::Subject;
+use proto_record::leaf::Outcome;
+use storage::journal_index::{Search, Subject, Wanted};
 
 impl AuditService {
     pub(super) async fn readers(&self, call: Call<v1::ReadersRequest>) -> Reply<v1::ReadersResponse> {
@@ -29,8 +30,8 @@ impl AuditService {
         });
         let done = door.submit(&caller, &message, command).await?;
         let (environment, path) = place?;
-        let home = done.view.state.environment(&environment);
-        let secret = home.and_then(|home| home.secret(&path))?;
+        let home = done.view.state.environment(&environment)?;
+        let secret = home.secret(&path)?;
         let (since, counted_from_ms) = since(door, message.from_ms);
         let mut covered = coverage::of_count(door, message.from_ms, done.index).await?;
         let scope = Scope {
@@ -39,6 +40,13 @@ impl AuditService {
             followed: Some(secret.id.0),
         };
         moves::add(door, &mut covered, scope, Reach::Disk).await?;
+        if was_deleted(door, &environment, since, done.index).await? {
+            let text = format!(
+                "an earlier environment {environment} was deleted, and the reads of its secrets are not included; \
+                 `holdfast audit query --subject {environment}:{path}` finds them"
+            );
+            coverage::add_gap(&mut covered, coverage::gap("deleted", (0, home.about.created.as_ms()), 0, text));
+        }
         let readers = journal_index::readers(door, secret.id, since, Revision(done.index)).await.map_err(unanswered)?;
         let refused = journal_index::refused_at(door, (&environment, &path), since).await.map_err(unanswered)?;
         let reader = |reader: journal_index::Reader| v1::SecretReader {
@@ -125,6 +133,28 @@ impl AuditService {
     fn known(&self, operation: Operation) -> Operation {
         if self.0.view().state.members().level() >= READERS_LEVEL { operation } else { Operation::AuditQuery }
     }
+}
+
+/// Whether an environment of this name was deleted between `from` and the record `last`.
+async fn was_deleted(services: &ServiceContext, environment: &EnvironmentName, from: Stamp, last: u64) -> Reply<bool> {
+    let wanted = Wanted {
+        environment: Some(environment.to_string()),
+        operation: Some(Operation::EnvironmentDelete as u16),
+        outcome: Some(Outcome::Done),
+        ..Wanted::default()
+    };
+    let index = services.index.clone();
+    offloaded(move || {
+        let start = index.first_since(from.0)?;
+        let mut search = Search::new(index, wanted, start..last + 1, false);
+        while let Some(records) = search.next(READ_RECORDS)? {
+            if !records.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    })
+    .await
 }
 
 /// The start of the time that is asked about, as far as requests are counted; and that, where it is another one.
