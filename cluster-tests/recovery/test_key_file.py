@@ -16,6 +16,8 @@ class KeyFile(Case):
         new = (self.home / "new.key").read_text().strip()
         self.assertEqual([path.read_text() for path in (plain, linked, unwritable)], [new, new, old])
         self.assertEqual((plain.stat().st_mode & 0o777, linked.is_symlink()), (0o600, True))
+        for saved in [plain.with_name("seal.key.old-1"), self.home / "elsewhere.old-1"]:
+            self.assertEqual((saved.read_text(), saved.stat().st_mode & 0o777), (old.strip(), 0o600))
         until("the third node warns", lambda: "before this node restarts" in cluster.indicator("seals", 3)["says"])
         unwritable.write_text(new)
 

@@ -18,10 +18,19 @@ pub(super) fn staged(path: &Path) -> io::Result<PathBuf> {
 }
 
 /// Stages `key` if `path` holds the key of `current`. A key is never written where the operator keeps none.
+///
+/// The old key is saved first. This may be its only copy, and a backup of the seal file, or another node or cluster that shares the key
+/// file, still needs it.
 pub(super) fn stage(disk: &dyn Disk, path: &Path, current: &SealFile, key: &SealKey) {
-    if key.kind() == SealKind::KeyFile && current.open(key).is_err() && open_with_key_at(path, current).is_ok() {
-        let text = Zeroizing::new(hex::encode(key.key().expose()));
-        report(path, staged(path).and_then(|staged| disk::replace(disk, &staged, text.as_bytes())));
+    if key.kind() == SealKind::KeyFile
+        && current.open(key).is_err()
+        && let Ok(old) = open_with_key_at(path, current)
+    {
+        let written = staged(path).and_then(|staged| {
+            write_key(disk, &staged.with_extension(format!("old-{}", current.generation())), &old.key)?;
+            write_key(disk, &staged, key)
+        });
+        report(path, written);
     }
 }
 
@@ -30,6 +39,11 @@ pub(super) fn commit(disk: &dyn Disk, path: &Path, current: &SealFile) {
     let Some(staged) = staged(path).ok().filter(|staged| open_with_key_at(staged, current).is_ok()) else { return };
     let moved = disk.rename(&staged, &staged.with_extension(""));
     report(path, moved.and_then(|()| staged.parent().map_or(Ok(()), |directory| disk.sync_dir(directory))));
+}
+
+fn write_key(disk: &dyn Disk, path: &Path, key: &SealKey) -> io::Result<()> {
+    let text = Zeroizing::new(hex::encode(key.key().expose()));
+    disk::replace(disk, path, text.as_bytes())
 }
 
 /// A read-only key file, such as a Kubernetes Secret, must not prevent the rekey. The `seals` indicator reports it.
