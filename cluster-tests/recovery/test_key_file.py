@@ -27,3 +27,10 @@ class KeyFile(Case):
         plain.write_text(old)
         cluster.start()
         self.assertEqual((cluster.get("db"), plain.read_text(), staged.exists()), ("value", new, False))
+
+    def test_a_node_warns_while_its_key_is_only_staged(self):
+        cluster = self.cluster("seal.check_every_ms=1000")
+        key = cluster.seal / "seal.key"
+        key.rename(key.with_name("seal.key.staged"))
+        key.write_text("0123456789abcdef" * 4)
+        until("it warns", lambda: "before this node restarts" in cluster.indicator("seals", 1)["says"])

@@ -8,7 +8,7 @@ mod metrics;
 use crate::feature::{BackgroundTask, Feature, FeatureContext, NodeParts};
 use node_core::seal::SealDesk;
 use node_core::seal::kms::Keeper;
-use node_core::seal::unsealing::{Hindrance, open_by_key_file};
+use node_core::seal::unsealing::{Hindrance, open_with_key_at};
 use node_domain::State;
 use node_domain::ids::Stamp;
 use node_services::counted::Metric;
@@ -85,12 +85,13 @@ impl SealMonitor {
 }
 
 /// A wrong key stops the next start, unless a KMS key opens the seal. Without a key file, the node waits to be unsealed.
+/// A staged key is not enough: beside a bind-mounted key file, it is lost with the container.
 async fn check_key_file(keeper: &Keeper, file: &SealFile) -> Option<Indicator> {
     if file.kind() != SealKind::KeyFile || file.has_kms() {
         return None;
     }
     let (path, file) = (keeper.config().key_file.clone(), file.clone());
-    let Ok(Err(Hindrance::Wrong(why))) = raft::offload(move || open_by_key_file(&path, &file)).await else { return None };
+    let Ok(Err(Hindrance::Wrong(why))) = raft::offload(move || open_with_key_at(&path, &file)).await else { return None };
     Some(
         warn(NAME, "seal.key_file does not open the seal: copy the current key there before this node restarts".to_owned())
             .because(why),

@@ -86,7 +86,8 @@ pub fn open_by_key_file(path: &std::path::Path, file: &SealFile) -> Result<Unsea
     open_with_key_at(path, file).or_else(|why| by_staged().ok_or(why))
 }
 
-pub(super) fn open_with_key_at(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
+/// The seal opened by the key in exactly this file.
+pub fn open_with_key_at(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
     let text = text::read(path).map_err(|error| {
         let why = format!("setting seal.key_file: read {}: {error}", path.display());
         if error.kind() == std::io::ErrorKind::NotFound { Hindrance::Missing(why) } else { Hindrance::Wrong(why) }
