@@ -75,7 +75,7 @@ impl Edit {
                 Err(failure) => failure,
             };
             let is_attended = io::stdin().is_terminal();
-            if !is_attended && (draft.text == before || edits == UNATTENDED_EDITS_MAX) {
+            if !is_attended && (failure.exit != Exit::Usage || draft.text == before || edits == UNATTENDED_EDITS_MAX) {
                 return Err(failure);
             }
             output::to_stderr(&harmless_lines(&format!("error: {failure:#}")));
