@@ -56,9 +56,14 @@ class ProjectFile(Case):
         os.chown(self.home / ".holdfast.toml", 12345, -1)
         self.fails(2, "belongs to another user", "holdfast run -- true")
 
-    def test_quiet_does_not_hide_that_the_file_overrides_the_profile(self):
-        self.sh("""{ echo 'environment = "production"'; grep -v ^environment "$HOLDFAST_CONFIG"; } > "$HOLDFAST_CONFIG.$APP" """)
-        self.fails(0, "instead of the profile's production", 'HOLDFAST_CONFIG="$HOLDFAST_CONFIG.$APP" holdfast get $APP/key -q')
+    def test_the_file_overrides_the_saved_profile_but_not_one_that_is_named(self):
+        self.put("key", "production", "production")
+        self.sh(
+            """mkdir -p .config/holdfast && cd .config/holdfast && cp "${HOLDFAST_CONFIG%/*}"/{ca.pem,root-token} .
+            { echo 'environment = "production"'; grep -v ^environment "$HOLDFAST_CONFIG"; } > client.toml"""
+        )
+        self.fails(0, "instead of the profile's production", "unset HOLDFAST_CONFIG XDG_CONFIG_HOME; holdfast get $APP/key -q")
+        self.assertEqual(self.sh("HOLDFAST_CONFIG=.config/holdfast/client.toml holdfast get $APP/key"), "production")
 
     def test_an_import_outside_its_folders_is_pointed_out(self):
         self.write(".env", "$APP_NAME=value")

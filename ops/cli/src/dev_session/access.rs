@@ -44,7 +44,7 @@ impl Access {
         let session = root.map(DevSession::active).transpose()?.flatten();
         let mut why = "no development session is active here".to_owned();
         if let Some(session) = session.filter(|session| !user.names_other_than(&session.record.connection)) {
-            let wanted = user.environment()?;
+            let wanted = user.without_profile_environment().environment()?;
             if wanted == session.record.environment {
                 return Ok(Access { is_offline: flags.offline, ..Access::of(&user, session).await? });
             }

@@ -9,7 +9,9 @@ impl Session {
     /// The environment that the command is about.
     pub(crate) fn environment(&self) -> Result<String, Failure> {
         self.has_used_environment.store(true, Ordering::Relaxed);
-        let named = match (&self.environment, self.project_root()) {
+        // A profile that a flag or variable names ranks with them: a deployed checkout must not switch to its developers' environment.
+        let is_in_named_profile = self.given.profile_file.is_some() && self.profile_environment.is_some();
+        let named = match (&self.environment, self.project_root().filter(|_| !is_in_named_profile)) {
             (Some(name), _) => Some(name.clone()),
             (None, Some(root)) => Some(self.environment_of_project(root)?),
             (None, None) => self.profile_environment.clone(),
@@ -42,6 +44,11 @@ impl Session {
     /// The folder of the project file that applies.
     pub(crate) fn project_root(&self) -> Option<&Path> {
         self.project_root.as_deref()
+    }
+
+    /// The same settings, in which no profile comes before the project file.
+    pub(crate) fn without_profile_environment(&self) -> Session {
+        Session { profile_environment: None, ..self.clone() }
     }
 
     /// The same settings as outside a repository.
