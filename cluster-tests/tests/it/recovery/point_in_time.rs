@@ -136,7 +136,7 @@ async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
     desk.cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
     desk.cluster.start_all();
     desk.cluster.ready().await;
-    raised_to(&desk, 12).await;
+    raised_to(&desk, node_domain::operation::NEWEST_LEVEL.into()).await;
     assert!(!is_automatic(&desk));
     let middle = raised_to(&desk, 7).await;
     desk.save(&["--incremental"]);
@@ -144,7 +144,7 @@ async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
 
     let (_, report) = new_cluster::come_back(&mut desk, &["--at-revision", &middle.to_string()]).await;
     assert_eq!(report["revision"], middle);
-    raised_to(&desk, 12).await;
+    raised_to(&desk, node_domain::operation::NEWEST_LEVEL.into()).await;
     assert!(!is_automatic(&desk));
 }
 

@@ -55,6 +55,10 @@ fn wrong_effect(event: &Event, before: &State, after: &State) -> Option<&'static
 fn wrong_rule(event: &Event, before: &State) -> Option<&'static str> {
     let rule = Restore { restored: before, current: before, epoch: before.epoch(), is_promotion: false }.assess(event);
     match (event.operation().effect(), rule) {
+        // It changes no state, but a restore can bring the leaked value back.
+        (_, rule) if event.operation() == Operation::ScanLeak => {
+            (rule != AfterRestore::Review).then_some("a restore hides a leak")
+        }
         (_, AfterRestore::Ignore) if !event.is_change() || event.is_aside() => None,
         _ if !event.is_change() => Some("a restore lists a record that changes nothing"),
         (Effect::AccessChange | Effect::Destination, AfterRestore::Lost | AfterRestore::Ignore) => {
