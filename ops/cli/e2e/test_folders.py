@@ -71,6 +71,7 @@ class Folders(CommandCase):
         self.fill({"a": "1"})
         self.sh("holdfast export --all --prefix $APP | sed s/$APP/$APP-new/ > all.json")
         self.sh("holdfast env create $APP-new && holdfast env set $APP-new --approvals 2")
+        self.assertIn("its required approvals differ", str(self.attempt("holdfast import --all all.json --dry-run")))
         self.assertIn("1 written, 0 unchanged, 1 skipped", self.sh("holdfast import --all all.json --skip-existing"))
 
     def test_help_offers_nothing_that_is_refused(self):

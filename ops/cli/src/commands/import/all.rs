@@ -88,9 +88,12 @@ impl Importer<'_> {
         if current.is_some_and(is_same) {
             return Ok(Outcome::Unchanged);
         }
-        // An empty environment is a default one, or was created by an interrupted run.
+        // An empty environment is a default one, or was created by an interrupted run, unless someone has raised its approvals.
+        let is_guarded = |known: &v1::Environment| {
+            known.approvals > wanted.approvals.max(1) || known.emergency_approvals > wanted.emergency_approvals
+        };
         if let Some(kept) = current
-            .filter(|known| known.secrets > 0 || self.options.skip_existing)
+            .filter(|known| known.secrets > 0 || is_guarded(known) || self.options.skip_existing)
             .and_then(|_| self.keep_existing("its required approvals differ"))
         {
             return kept;
