@@ -29,6 +29,7 @@ const SUMMARY: &str = "\
 {about-with-newline}
 {usage-heading} holdfast [-e ENVIRONMENT] [-o json] <COMMAND>
 
+Commands:
   login URL          Log in; `whoami` shows as whom
   init               Set this repository's environment and folders
   put, edit PATH     Write a secret, or change secrets in your editor
