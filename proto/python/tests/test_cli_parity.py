@@ -104,7 +104,8 @@ def test_a_moved_or_ended_session_does_not_lead_to_the_environment_of_the_profil
             assert client.environment == root.environment
     finally:
         cli("session", "end")
-    assert f"using {root.environment} from" in str(cli("run", "--", "true").stderr)
+    root.put("app/origin", "the project")
+    assert cli("run", "--no-mask", "--", "printenv", "ORIGIN").stdout == "the project\n"
     with pytest.raises(holdfast.SecretsManagementError, match="the session has ended"):
         holdfast.Client()
     holdfast.Client(environment="production").close()

@@ -70,6 +70,8 @@ impl Access {
                 "{why}, so the policies and templates of {PROJECT_FILE} do not apply; `holdfast session start` starts one"
             ));
         }
+        // The end of a session must not move a developer's program to the environment of their profile.
+        let user = if root.is_some_and(DevSession::has_ended_in) { user.without_profile_environment() } else { user };
         Ok(Access { client: user.client().await?, settings: user, session: None, is_offline: false })
     }
 

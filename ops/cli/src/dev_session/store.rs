@@ -85,6 +85,11 @@ impl DevSession {
         Ok(Some(session))
     }
 
+    /// Whether a session of the repository at `root` has ever ended on this machine.
+    pub(super) fn has_ended_in(root: &Path) -> bool {
+        markers_of(root, FileId::at(root)).iter().any(|marker| marker.exists())
+    }
+
     /// All of this user's sessions that can be read.
     pub(super) fn all() -> Vec<DevSession> {
         let entries = state_home().and_then(|home| fs::read_dir(home.join("sessions")).ok()).into_iter().flatten().flatten();
@@ -196,7 +201,7 @@ pub(super) fn no_home() -> Failure {
     Failure::usage("there is no place to store the session", "HOME is not set", "set HOME, or XDG_STATE_HOME and XDG_CACHE_HOME")
 }
 
-/// For SDKs: one by path, and one that finds the repository after it has moved.
+/// One by path, which SDKs read too, and one that finds the repository after it has moved.
 fn markers_of(root: &Path, id: Option<FileId>) -> Vec<PathBuf> {
     let by_path = folder_of(root).and_then(|folder| Some(folder.file_name()?.to_str()?.to_owned()));
     let names = by_path.into_iter().chain(id.and_then(|id| id.unique_name()));
