@@ -30,7 +30,7 @@ pub(crate) use self::{
     connection::{Connection, cache_home, state_home},
     credentials::GRANTS_FOLDER,
     globals::Globals,
-    project_file::{PROJECT_FILE, ProjectFile},
+    project_file::{PROJECT_FILE, ProjectFile, TemplateConfig},
 };
 use crate::{exit::Failure, output::Output};
 

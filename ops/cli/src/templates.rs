@@ -9,7 +9,6 @@ mod writer;
 use std::path::{Path, PathBuf};
 
 use proto_text::at_home;
-use serde::Deserialize;
 
 pub(crate) use self::{
     hook::Hook,
@@ -21,22 +20,8 @@ use crate::{
     exit::{Exit, Failure},
     input,
     output::time,
+    settings::TemplateConfig,
 };
-
-/// A `[[template]]` table of the agent's configuration or of `.holdfast.toml`.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct TemplateConfig {
-    source: Option<PathBuf>,
-    contents: Option<String>,
-    secret: Option<String>,
-    pub(crate) destination: PathBuf,
-    mode: Option<String>,
-    pub(crate) owner: Option<String>,
-    pub(crate) group: Option<String>,
-    pub(crate) command: Option<String>,
-    command_timeout: Option<String>,
-}
 
 /// A file to keep up to date.
 pub(crate) struct Template {

@@ -9,7 +9,8 @@ use crate::{
     documents::{toml, typed},
     exit::Failure,
     input,
-    templates::{Template, TemplateConfig, beside},
+    settings::TemplateConfig,
+    templates::{Template, beside},
 };
 
 const KUBERNETES_TOKEN_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";

@@ -14,7 +14,6 @@ use crate::{
     exit::Failure,
     input,
     secret_path::may_be_environment,
-    templates::TemplateConfig,
 };
 
 pub(crate) const PROJECT_FILE: &str = ".holdfast.toml";
@@ -33,6 +32,21 @@ pub(crate) struct ProjectFile {
     pub(crate) keep_case: bool,
     #[serde(default)]
     pub(crate) template: Vec<TemplateConfig>,
+}
+
+/// A `[[template]]` table of the agent's configuration or of `.holdfast.toml`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TemplateConfig {
+    pub(crate) source: Option<PathBuf>,
+    pub(crate) contents: Option<String>,
+    pub(crate) secret: Option<String>,
+    pub(crate) destination: PathBuf,
+    pub(crate) mode: Option<String>,
+    pub(crate) owner: Option<String>,
+    pub(crate) group: Option<String>,
+    pub(crate) command: Option<String>,
+    pub(crate) command_timeout: Option<String>,
 }
 
 impl ProjectFile {
