@@ -185,9 +185,7 @@ impl Put {
         let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
         let store = client.stores().put(request).await.doing(|| format!("write store {name}"));
-        let store = store.map_err(|failure| {
-            failure.next_for(&Cause::Missing("the-secret-with-the-credential-of-store".to_owned()), NO_CREDENTIAL)
-        })?;
+        let store = store.map_err(|failure| failure.next_for(&Cause::Missing("secret".to_owned()), NO_CREDENTIAL))?;
         let next = format!("`holdfast store check {name} -e {}` tests the login", store.environment);
         session.out.done(&document(&store), &format!("wrote store {name} at {}; {next}", store.address))
     }
