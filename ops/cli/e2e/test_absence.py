@@ -113,9 +113,12 @@ class Programs(Case):
             "HOLDFAST_ADDR": self.cluster.addresses[0],
             "HOLDFAST_ENV": "",
         }
-        for before in ["true", "holdfast session start -q && holdfast session end -q"]:
-            shown = self.fails(0, "instead of the profile's production", f"{before} && holdfast run -- env").stdout
-            self.assertEqual(("\nKEY=development" in shown, "foreign" in shown), (True, False))
+        for before, warning, value in [
+            ("true", "instead of development from", "production"),
+            ("holdfast session start -q && holdfast session end -q", "instead of the profile's production", "development"),
+        ]:
+            shown = self.fails(0, warning, f"{before} && holdfast run -- env").stdout
+            self.assertEqual((f"\nKEY={value}" in shown, "foreign" in shown), (True, False))
         self.assertEqual(self.sh("holdfast run --prefix $APP/web -- printenv KEY"), "development\n")
         self.assertEqual(self.sh("holdfast template -", f'{{{{ secret("{self.app}/web/key") }}}}'), "development")
         self.assertEqual(self.sh("holdfast run --no-session --prefix $APP/web -- printenv KEY"), "production\n")

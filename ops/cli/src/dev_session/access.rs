@@ -44,7 +44,7 @@ impl Access {
         let session = root.map(DevSession::active).transpose()?.flatten();
         let mut why = "no development session is active here".to_owned();
         if let Some(session) = session.filter(|session| !user.names_other_than(&session.record.connection)) {
-            let wanted = user.without_profile_environment().environment()?;
+            let wanted = user.preferring_project()?.environment()?;
             if wanted == session.record.environment {
                 return Ok(Access { is_offline: flags.offline, ..Access::of(&user, session).await? });
             }
@@ -71,7 +71,13 @@ impl Access {
             ));
         }
         // The end of a session must not move a developer's program to the environment of their profile.
-        let user = if root.is_some_and(DevSession::has_ended_in) { user.without_profile_environment() } else { user };
+        let user = if root.is_some_and(DevSession::has_ended_in) { user.preferring_project()? } else { user };
+        if let Some(file) = user.project_root().and_then(|root| ProjectFile::read(root).ok())
+            && user.given_environment().is_none()
+            && let Some(used) = user.environment().ok().filter(|used| *used != file.environment)
+        {
+            user.out.warn(&format!("using the profile's {used}, instead of {} from {PROJECT_FILE}", file.environment));
+        }
         Ok(Access { client: user.client().await?, settings: user, session: None, is_offline: false })
     }
 

@@ -47,8 +47,11 @@ impl Session {
     }
 
     /// The same settings, in which no profile comes before the project file.
-    pub(crate) fn without_profile_environment(&self) -> Session {
-        Session { profile_environment: None, ..self.clone() }
+    pub(crate) fn preferring_project(&self) -> Result<Session, Failure> {
+        match (&self.environment, self.project_root()) {
+            (None, Some(root)) => Ok(self.clone().with_environment(&self.environment_of_project(root)?)),
+            _ => Ok(self.clone()),
+        }
     }
 
     /// The same settings as outside a repository.
