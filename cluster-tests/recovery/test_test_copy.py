@@ -71,6 +71,8 @@ class TestCopy(Case):
             f"audit stream put siem --http {self.url}/audit",
         ]:
             live.run(*command.split())
+        # A request that the client had to repeat leaves a lease whose password was never delivered.
+        until("only the delivered lease is left", lambda: len(live.json("lease", "list")["leases"]) == 1)
         self.send_to_receiver(live)
         until("production reaches the receiver", lambda: set(self.receiver.paths) == {"/audit", "/alerts", "/checkpoints"})
         return live
