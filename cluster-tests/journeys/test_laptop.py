@@ -59,7 +59,9 @@ def test_a_token_for_ci_only_reads_and_outlives_the_login_that_created_it(compan
     # Without the policy root, a person can pass on only the policies that they hold.
     company.update(Person("mara", "oidc", ["platform", "cart-ci"]))
     company.login("mara")
-    company.sh("mara", "holdfast token create ci/cart --policy cart-ci --ttl 30d --orphan --out cart-ci.token; holdfast logout")
+    assert "--orphan" in company.sh("mara", "holdfast token create ci/brief --policy cart-ci --out brief.token 2>&1")
+    company.sh("mara", "holdfast token create ci/cart --policy cart-ci --ttl 30d --orphan --out cart-ci.token")
+    assert "child tokens of your login: 1" in company.sh("mara", "holdfast logout 2>&1")
     token = {"HOLDFAST_TOKEN_FILE": str(company.home / "cart-ci.token"), "HOLDFAST_ENV": "staging"}
     assert company.sh("ci", f"cd {repository}; holdfast run -- printenv SESSION_KEY", **token) == "staged\n"
     company.sh("ci", "holdfast put cart/session-key --generate 32", DENIED, **token)

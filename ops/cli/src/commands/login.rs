@@ -169,6 +169,9 @@ impl Logout {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let (path, kept) = session.kept_login()?;
         let client = session.client().await?.with_token(&kept)?;
+        // Listing tokens without the permission would be recorded as a denial.
+        let may_list = super::permissions::may(&client, "", "", "tokens").await.unwrap_or(false);
+        let children = if may_list { super::token::ending_with(&client, None).await } else { None };
         let revoked = client.tokens().revoke(v1::RevokeTokenRequest { accessor: String::new() }).await;
         // One that has ended by itself is as good as revoked; any other failure leaves the file, to try again.
         if let Err(error) = revoked
@@ -177,6 +180,9 @@ impl Logout {
             return Err(Failure::of_call("revoke the token", &error));
         }
         std::fs::remove_file(&path).map_err(|error| Failure::io(format!("cannot delete {}", path.display()), &error))?;
+        if let Some(count) = children.filter(|count| *count > 0) {
+            session.out.warn(&format!("this also revoked the child tokens of your login: {count}"));
+        }
         session.out.done(&serde_json::json!({ "file": path.display().to_string() }), "logged out")
     }
 }

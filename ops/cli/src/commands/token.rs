@@ -38,7 +38,7 @@ pub(crate) enum Command {
         /// Roles of the token; later changes to a role also apply to it.
         #[arg(long = "role", value_name = "ROLE", value_delimiter = ',')]
         roles: Vec<String>,
-        /// Lifetime of the token, such as 8h (default: until revoked).
+        /// Lifetime of the token, such as 8h (default: as long as your own token; with --orphan, until revoked).
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
         ttl: Option<u64>,
         /// Make the token renewable, by this much each time (default: not renewable).
@@ -137,7 +137,8 @@ impl Command {
 }
 
 async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option<&Path>) -> Result<(), Failure> {
-    let principal = request.principal.clone();
+    let (principal, has_lifetime) =
+        (request.principal.clone(), request.ttl_ms > 0 || request.ttl_ms_max > 0 || request.renewal_ms > 0);
     // Opened first: a token that cannot be written down would be lost.
     let file = file.map(|path| new_private_file(path).map(|file| (file, path))).transpose()?;
     let client = session.client().await?;
@@ -147,6 +148,13 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
         return super::unwrap::hand_over(session, wrapped);
     }
     let details = answer.details.unwrap_or_default();
+    // The server warns only if it shortens a lifetime that was asked for.
+    if !has_lifetime && !details.parent.is_empty() && details.expires_at_ms > 0 {
+        let end = time::local(details.expires_at_ms);
+        session.out.warn(&format!(
+            "the new token expires at {end}, or earlier when you log out; --orphan makes it independent of your login"
+        ));
+    }
     let text = Zeroizing::new(answer.token);
     if let Some((mut file, path)) = file {
         let written = writeln!(file, "{}", text.as_str());
@@ -206,7 +214,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
 }
 
 /// How many tokens end with the one that has `accessor`: those that it made, and theirs. None where the caller may not list tokens.
-async fn ending_with(client: &Client, accessor: Option<&str>) -> Option<usize> {
+pub(super) async fn ending_with(client: &Client, accessor: Option<&str>) -> Option<usize> {
     let own = match accessor {
         Some(accessor) => accessor.to_owned(),
         None => client.tokens().lookup_self(v1::LookupSelfRequest {}).await.ok()?.accessor,
