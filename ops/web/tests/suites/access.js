@@ -160,6 +160,6 @@ scenario("a second factor is required of an existing user, and made optional aga
   await tab.sees("cannot log in again without one");
   await assert.rejects(cluster.logIn(user));
   await tab.click(`Make optional the second factor of ${user}`);
-  await tab.submit("Make optional");
+  await tab.submitRisky("Make optional");
   await cluster.logIn(user);
 });

@@ -45,7 +45,7 @@ scenario("a canary is added, its reader is suspended, and the measure is lifted"
   await tab.click("Try it on the last 30 days");
   await tab.sees("would have raised 1 alert");
   await tab.page.getByRole("group", { name: "Measures besides the alert" }).getByLabel("suspend").uncheck();
-  await tab.submit("Save");
+  await tab.submitRisky("Save");
   assert.deepEqual((await ruleOf("canary")).actions, []);
   await tab.click("Canaries");
   await tab.click("Remove bait/root-key");
