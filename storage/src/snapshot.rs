@@ -37,8 +37,9 @@ use crate::disk::{self, Disk, DiskFile};
 /// on of the journal's archive, from 5 on of entities, certificate authorities and what is signed for SSH, from 6 on of values that somebody keeps
 /// by cancelling their rotation, from 7 on of decisions whose role ids the journal masks, from 8 on of Vault policies that are stored as written,
 /// from 9 on of owners, from 10 on of timeline roles, witnesses and invitations,
-/// from 11 on of standby members, from 12 on of what identity providers stated about people, from 13 on of deleted environments.
-pub const FORMAT: u32 = 13;
+/// from 11 on of standby members, from 12 on of what identity providers stated about people, from 13 on of deleted environments,
+/// from 14 on of exposures and corrections of log time.
+pub const FORMAT: u32 = 14;
 /// The oldest that it reads, and writes for clusters with members that read no newer one.
 pub const FORMAT_MIN: u32 = 2;
 

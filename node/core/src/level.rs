@@ -3,8 +3,8 @@
 use node_domain::State;
 use node_domain::members::Build;
 use node_domain::operation::{
-    ACL_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, LIFECYCLE_LEVEL, NEWEST_LEVEL, PEOPLE_LEVEL,
-    RECOVERY_LEVEL, ROLE_IDS_LEVEL, ROTATION_LEVEL, STANDBY_LEVEL,
+    ACL_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, LIFECYCLE_LEVEL, MAINTENANCE_LEVEL, NEWEST_LEVEL,
+    PEOPLE_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL, ROTATION_LEVEL, STANDBY_LEVEL,
 };
 use storage::{planted, snapshot};
 
@@ -27,7 +27,8 @@ use storage::{planted, snapshot};
 /// 11: standby members and their promotion are recorded.
 /// 12: logins record what their identity provider stated.
 /// 13: a new TTL never applies to existing versions.
-const LEVEL: u32 = 13;
+/// 14: exposures and corrections of log time are recorded.
+const LEVEL: u32 = 14;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);
@@ -53,17 +54,18 @@ pub(crate) fn check_level(own: &Build, needed: u32) -> Result<(), String> {
 /// The format of a snapshot of this state, or of what led to it: one that every member reads.
 pub(crate) fn snapshot_format(state: &State) -> u32 {
     match state.members().level() {
-        LIFECYCLE_LEVEL.. => snapshot::FORMAT,
-        PEOPLE_LEVEL.. => snapshot::FORMAT - 1,
-        STANDBY_LEVEL.. => snapshot::FORMAT - 2,
-        RECOVERY_LEVEL.. => snapshot::FORMAT - 3,
-        CONTROLS_LEVEL.. => snapshot::FORMAT - 4,
-        ACL_LEVEL.. => snapshot::FORMAT - 5,
-        ROLE_IDS_LEVEL.. => snapshot::FORMAT - 6,
-        KEEPING_LEVEL.. => snapshot::FORMAT - 7,
-        ENTITIES_LEVEL.. => snapshot::FORMAT - 8,
-        ARCHIVE_LEVEL.. => snapshot::FORMAT - 9,
-        ROTATION_LEVEL.. => snapshot::FORMAT - 10,
+        MAINTENANCE_LEVEL.. => snapshot::FORMAT,
+        LIFECYCLE_LEVEL.. => snapshot::FORMAT - 1,
+        PEOPLE_LEVEL.. => snapshot::FORMAT - 2,
+        STANDBY_LEVEL.. => snapshot::FORMAT - 3,
+        RECOVERY_LEVEL.. => snapshot::FORMAT - 4,
+        CONTROLS_LEVEL.. => snapshot::FORMAT - 5,
+        ACL_LEVEL.. => snapshot::FORMAT - 6,
+        ROLE_IDS_LEVEL.. => snapshot::FORMAT - 7,
+        KEEPING_LEVEL.. => snapshot::FORMAT - 8,
+        ENTITIES_LEVEL.. => snapshot::FORMAT - 9,
+        ARCHIVE_LEVEL.. => snapshot::FORMAT - 10,
+        ROTATION_LEVEL.. => snapshot::FORMAT - 11,
         _ => snapshot::FORMAT_MIN,
     }
 }
@@ -84,8 +86,8 @@ mod tests {
             snapshot_format(&state)
         };
         assert_eq!(
-            [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, LEVEL].map(format),
-            [2, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, snapshot::FORMAT]
+            [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, LEVEL].map(format),
+            [2, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, snapshot::FORMAT]
         );
     }
 }

@@ -52,6 +52,7 @@ use serde::{Deserialize, Serialize};
 pub use effect::{Effect, GrantClass};
 pub use kinds::GENERATORS_LEVEL;
 pub use kinds::LIFECYCLE_LEVEL;
+pub use kinds::MAINTENANCE_LEVEL;
 pub use kinds::SINK_ROUTING_LEVEL;
 pub use kinds::{
     ACL_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, CUBBYHOLE_LEVEL, DIRECTORIES_LEVEL, EMERGENCIES_LEVEL, ENTITIES_LEVEL,
