@@ -46,6 +46,16 @@ class Cluster(testkit.Cluster):
     def get(self, path: str, *flags: str) -> str:
         return self.run("get", path, *flags, "-o", "raw")
 
+    def only_lease(self, role: str) -> Any:
+        """Creates dynamic credentials, and returns them once the database has no other dynamic user.
+
+        A request that the client had to repeat leaves a second user, whose password was never delivered. The leader drops it
+        30 s later, which would look like a change by another cluster.
+        """
+        created = self.json("creds", "create", role)
+        until("only the delivered lease is left", lambda: len(self.json("lease", "list")["leases"]) == 1, pause=0.5)
+        return created
+
     def drill(self, location: str | Path, *flags: str) -> tuple[int, Any]:
         """The exit code and the report."""
         report = self.home / "drill.json"

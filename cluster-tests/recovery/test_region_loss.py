@@ -57,7 +57,7 @@ class RegionLoss(Case):
     def test_the_link_is_cut_during_a_rotation_and_returns_after_the_promotion(self):
         holdfast, regions = self.holdfast, self.regions
         primary, standbys = regions.primary, regions.standbys
-        lease = holdfast.json("creds", "create", "reader")
+        lease = holdfast.only_lease("reader")
         self.assertEqual(self.log_in(primary), 1)
 
         # PostgreSQL has the new password, and no record says so yet.

@@ -63,7 +63,6 @@ class TestCopy(Case):
         for command in [
             f"connection put db {self.database}",
             "creds role put reader --connection db --rights-of readers --ttl 8h",
-            "creds create reader -o json",
             "rotate schedule db/app --every weekly --connection db --user app",
             f"store put bao {self.store}",
             "route put apps --prefix app/ --to bao",
@@ -71,8 +70,7 @@ class TestCopy(Case):
             f"audit stream put siem --http {self.url}/audit",
         ]:
             live.run(*command.split())
-        # A request that the client had to repeat leaves a lease whose password was never delivered.
-        until("only the delivered lease is left", lambda: len(live.json("lease", "list")["leases"]) == 1)
+        live.only_lease("reader")
         self.send_to_receiver(live)
         until("production reaches the receiver", lambda: set(self.receiver.paths) == {"/audit", "/alerts", "/checkpoints"})
         return live
