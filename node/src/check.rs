@@ -345,9 +345,14 @@ fn snapshots(config: &Config) -> Finding {
             "set backup.to to a directory that all nodes share, or to an object store",
         ),
         Some(Ok(())) => Finding::good("snapshots", format!("saved to {to}")),
-        None if !cfg!(feature = "s3") && to.starts_with("s3:") => Finding::warning(
+        None if storage_backup::without_credentials(to) != *to => Finding::warning(
             "snapshots",
-            format!("snapshots cannot be saved to {to}: this holdfastd was built without S3"),
+            "snapshots cannot be saved, because backup.to contains credentials",
+            "remove them from the URL, and set them in environment variables",
+        ),
+        None if !cfg!(feature = "s3") => Finding::warning(
+            "snapshots",
+            format!("snapshots cannot be saved to {to}: this holdfastd was built without S3 and other object stores"),
             "build it with `cargo build --release`",
         ),
         // An object store is not tried: the service has the credentials for it, and the user who runs this check may have others.

@@ -162,7 +162,7 @@ enum Subcommands {
         /// Settings of the node, with the cluster's old seal file
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
         config: PathBuf,
-        /// Where the snapshots are: a directory, file:///path or s3://bucket/prefix
+        /// Where the snapshots are: a directory, or an s3://, gs:// or az:// URL
         #[arg(long)]
         from: String,
         /// Restore to this journal record (default: the newest)

@@ -32,7 +32,7 @@ pub use storage::{
     RealDisk,
     snapshot::{Checked, Contents, SnapshotError, SnapshotHeader, StatePoint},
 };
-pub use store::{CONTINUOUS_FILES_MAX, LocalCopy, Store, StoreError};
+pub use store::{CONTINUOUS_FILES_MAX, LocalCopy, Store, StoreError, without_credentials};
 pub use succession::Succession;
 pub use timelines::TimelineError;
-pub use variables::{STORE_VARIABLES, bare_value, is_of_a_service};
+pub use variables::{bare_value, is_of_a_service, is_store_variable};

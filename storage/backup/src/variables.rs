@@ -1,7 +1,15 @@
 //! Variables of the environment, as Docker, Compose and Kubernetes hand them to a program.
 
 /// How the names of the variables of an object store begin: `HOLDFAST_S3_ACCESS_KEY_ID` is for the store what `AWS_ACCESS_KEY_ID` is for everything.
-pub const STORE_VARIABLES: &str = "HOLDFAST_S3_";
+pub(crate) const S3_VARIABLES: &str = "HOLDFAST_S3_";
+pub(crate) const AZURE_VARIABLES: &str = "HOLDFAST_AZURE_";
+pub(crate) const GCS_VARIABLES: &str = "HOLDFAST_GCS_";
+
+/// Whether a variable configures an object store.
+#[must_use]
+pub fn is_store_variable(name: &str) -> bool {
+    [S3_VARIABLES, AZURE_VARIABLES, GCS_VARIABLES].iter().any(|prefix| name.starts_with(prefix))
+}
 
 /// Whether a variable is one that Kubernetes makes. A Service called `holdfast-node-1` gives every container beside it
 /// `HOLDFAST_NODE_1_SERVICE_HOST`, `…_SERVICE_PORT`, `…_PORT`, `…_PORT_7100_TCP` and more.

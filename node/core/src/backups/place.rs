@@ -12,6 +12,8 @@ const ANSWER: Duration = Duration::from_secs(10);
 /// Where setting `backup.to` says.
 pub struct Place {
     setting: Option<String>,
+    /// For messages and records.
+    shown: Option<String>,
     /// It, once it could be opened.
     store: OnceLock<Store>,
     /// Whoever asks the place holds it until there is an answer: a place that hangs takes one thread, however often somebody asks.
@@ -20,12 +22,13 @@ pub struct Place {
 
 impl Place {
     pub fn new(setting: Option<String>) -> Place {
-        Place { setting, store: OnceLock::new(), turn: Arc::default() }
+        let shown = setting.as_deref().map(storage_backup::without_credentials);
+        Place { setting, shown, store: OnceLock::new(), turn: Arc::default() }
     }
 
-    /// As the setting has it.
+    /// As the setting has it, but without credentials.
     pub(crate) fn setting(&self) -> Option<&str> {
-        self.setting.as_deref()
+        self.shown.as_deref()
     }
 
     /// As the journal has it. Only the first to ask waits for the place.
@@ -38,7 +41,7 @@ impl Place {
 
     /// The store, if it answers now.
     pub async fn store(&self) -> Result<Store, BackupError> {
-        let setting = self.setting().ok_or(BackupError::NoPlace)?;
+        let setting = self.setting.as_deref().ok_or(BackupError::NoPlace)?;
         let asked = async {
             let turn = self.turn.clone().lock_owned().await;
             let (known, place) = (self.store.get().cloned(), setting.to_owned());

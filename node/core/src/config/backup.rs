@@ -7,7 +7,7 @@ use std::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackupConfig {
-    /// Backup location for snapshots: a directory, `file:///path` or `s3://bucket/prefix`. Every node must reach it. Credentials come from
+    /// Backup location for snapshots: a directory, or an `s3://`, `gs://` or `az://` URL. Every node must reach it. Credentials come from
     /// the environment (`HOLDFAST_S3_ACCESS_KEY_ID` …). Without this setting no scheduled snapshots are saved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 pub struct CheckpointsConfig {
     /// Time between two checkpoints, in milliseconds: at least 1000. With 0 they are signed only on demand.
     pub every_ms: u64,
-    /// Where the leader publishes checkpoints: a directory, `file:///path` or `s3://bucket/prefix`. Credentials come from the environment,
+    /// Where the leader publishes checkpoints: a directory, or an `s3://`, `gs://` or `az://` URL. Credentials come from the environment,
     /// as for `backup.to`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,

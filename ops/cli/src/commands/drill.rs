@@ -39,7 +39,7 @@ const SIGNAL_DELAY: Duration = Duration::from_millis(100);
 A canary is a line `environment:path BLAKE3-of-the-value`; `holdfast secret get PATH -o raw | b3sum` makes one.
 The scratch cluster listens on loopback, and is deleted completely when the drill ends.")]
 pub(crate) struct Drill {
-    /// Where the snapshots are: a directory, file:///path, s3://bucket/prefix, or a file saved by `vault operator raft snapshot save`.
+    /// Where the snapshots are: a directory, an s3://, gs:// or az:// URL, or a file saved by `vault operator raft snapshot save`.
     #[arg(long, value_name = "LOCATION")]
     from: String,
     /// Directory with the cluster's seal.json, and its seal.key if it has one.

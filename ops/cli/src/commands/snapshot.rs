@@ -36,7 +36,7 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
         /// Save only the changes since the newest snapshot there; falls back to a full snapshot and says why.
         #[arg(long)]
         incremental: bool,
-        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
+        /// A directory, or an s3://, gs:// or az:// URL (default: the responding node's backup.to).
         #[arg(long, value_name = "LOCATION")]
         to: Option<String>,
         /// Give the snapshot a name. A named snapshot is never pruned.
@@ -51,7 +51,7 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
         name: String,
         /// The snapshot's file, as `snapshot list` shows it.
         file: String,
-        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
+        /// A directory, or an s3://, gs:// or az:// URL (default: the responding node's backup.to).
         #[arg(long, value_name = "LOCATION")]
         from: Option<String>,
     },
@@ -60,7 +60,7 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
     Unname {
         /// The name.
         name: String,
-        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
+        /// A directory, or an s3://, gs:// or az:// URL (default: the responding node's backup.to).
         #[arg(long, value_name = "LOCATION")]
         from: Option<String>,
     },
@@ -79,7 +79,7 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
 Without keys it checks that nothing changed since it was signed; with them it also decrypts and checks the contents.
 `holdfast snapshot list` prints the signer to compare with.")]
     Verify {
-        /// A directory, file:///path, s3://bucket/prefix, or a file saved by `vault operator raft snapshot save`.
+        /// A directory, an s3://, gs:// or az:// URL, or a file saved by `vault operator raft snapshot save`.
         #[arg(value_name = "LOCATION")]
         place: String,
         /// Report on the timeline of this epoch (default: the live one).
@@ -100,7 +100,7 @@ Without keys it checks that nothing changed since it was signed; with them it al
     /// List snapshots with their date, kind, record, number of secrets and size.
     #[command(after_help = "Examples:\n  holdfast snapshot list\n  holdfast snapshot list --from ./backups -o json")]
     List {
-        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
+        /// A directory, or an s3://, gs:// or az:// URL (default: the responding node's backup.to).
         #[arg(long, value_name = "LOCATION")]
         from: Option<String>,
     },
@@ -123,7 +123,7 @@ Each restored value is a new write in your name, and history is kept. To restore
         /// Delete only snapshots older than this.
         #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "0s")]
         older_than: std::time::Duration,
-        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
+        /// A directory, or an s3://, gs:// or az:// URL (default: the responding node's backup.to).
         #[arg(long, value_name = "LOCATION")]
         from: Option<String>,
         /// Only show what would be deleted.

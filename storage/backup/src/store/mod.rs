@@ -1,6 +1,12 @@
 //! Where a set lies: a directory, or a prefix of an object store. Files go up and down in parts; memory does not grow with them.
 
 mod archive;
+#[cfg(feature = "s3")]
+mod azure;
+#[cfg(feature = "s3")]
+mod cloud;
+#[cfg(feature = "s3")]
+mod gcs;
 mod listing;
 mod objects;
 #[cfg(feature = "s3")]
@@ -34,7 +40,9 @@ const UPLOAD_PARTS_MAX: u64 = 9_000;
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// It is not named in a way that can be used.
-    #[error("invalid snapshot location {place:?}: {why}; use a directory, file:///path or s3://bucket/prefix")]
+    #[error(
+        "invalid snapshot location {place:?}: {why}; use a directory, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix"
+    )]
     Place {
         /// What was named.
         place: String,
@@ -48,7 +56,9 @@ pub enum StoreError {
     #[error("there is no directory {0}: is its volume mounted?")]
     Missing(String),
     /// The place is in an object store, and the feature `s3` is off.
-    #[error("this program was built without S3, as ops/demo.sh does it: build it with `cargo build --release`")]
+    #[error(
+        "this program was built without S3 and other object stores, as ops/demo.sh does it: build it with `cargo build --release`"
+    )]
     BuiltWithoutS3,
     /// The store refused.
     #[error("{doing} {what} in {place}: {cause}")]
@@ -89,20 +99,21 @@ pub struct Store {
 }
 
 impl Store {
-    /// The store at a directory, `file:///path` or `s3://bucket/prefix`. A directory is made where there is none. Credentials and the
+    /// The store at a directory, `file:///path` or the URL of an object store. A directory is made where there is none. Credentials and the
     /// endpoint of an object store come from the environment (`HOLDFAST_S3_ACCESS_KEY_ID` or `AWS_ACCESS_KEY_ID` …), never from the name.
     ///
     /// # Errors
     /// When the name cannot be used.
     pub fn open(place: &str) -> Result<Store, StoreError> {
         match Url::parse(place) {
-            Ok(url) if url.scheme() == "s3" => Store::s3(place, &url),
+            Ok(url) if is_in_object_store(&url) => Store::cloud(place, &url),
             Ok(url) if url.scheme() == "file" => {
                 let path = url.to_file_path().map_err(|()| bad(place, "it is not a local path"))?;
                 Store::directory(&path)
             }
             _ if is_of_another_machine(place) => Err(StoreError::Unmounted(place.to_owned())),
             Ok(url) if url.scheme().len() > 1 => Err(bad(place, format!("{} is not known", url.scheme()))),
+            Err(error) if place.contains("://") => Err(bad(place, error)),
             _ if place.is_empty() => Err(bad(place, "it is empty")),
             _ => Store::directory(Path::new(place)),
         }
@@ -118,18 +129,15 @@ impl Store {
         let path = path.canonicalize().map_err(disk("find"))?;
         let shown = path.display().to_string();
         let objects = LocalFileSystem::new_with_prefix(&path).map_err(|error| bad(&shown, error))?.with_fsync(true);
-        Ok(Store {
-            objects: Arc::new(objects),
-            prefix: Location::default(),
-            place: shown,
-            directory: Some(path),
-            unpacked: None,
-            cache: Arc::default(),
-        })
+        Ok(Store { directory: Some(path), ..Store::new(Arc::new(objects), Location::default(), shown) })
+    }
+
+    fn new(objects: Arc<dyn ObjectStore>, prefix: Location, place: String) -> Store {
+        Store { objects, prefix, place, directory: None, unpacked: None, cache: Arc::default() }
     }
 
     #[cfg(not(feature = "s3"))]
-    fn s3(_: &str, _: &Url) -> Result<Store, StoreError> {
+    fn cloud(_: &str, _: &Url) -> Result<Store, StoreError> {
         Err(StoreError::BuiltWithoutS3)
     }
 
@@ -303,6 +311,14 @@ impl Store {
     }
 }
 
+fn is_in_object_store(url: &Url) -> bool {
+    const AZURE_CLOUDS: [&str; 3] = ["blob.core.windows.net", "blob.core.usgovcloudapi.net", "blob.core.chinacloudapi.cn"];
+    match url.scheme() {
+        "https" => url.host_str().and_then(|host| host.split_once('.')).is_some_and(|(_, cloud)| AZURE_CLOUDS.contains(&cloud)),
+        scheme => ["s3", "gs", "az"].contains(&scheme),
+    }
+}
+
 /// Whether a place is written as `server:/export`. Where there is a directory of that name, it is meant.
 fn is_of_another_machine(place: &str) -> bool {
     let has_server = place.split_once(":/").is_some_and(|(server, rest)| server.len() > 1 && !rest.starts_with('/'));
@@ -320,5 +336,15 @@ fn words(error: &object_store::Error) -> String {
 }
 
 fn bad(place: &str, why: impl std::fmt::Display) -> StoreError {
-    StoreError::Place { place: place.to_owned(), why: why.to_string() }
+    StoreError::Place { place: without_credentials(place), why: why.to_string() }
+}
+
+/// A location as it may be shown or recorded. People paste URLs with a password or a shared access signature.
+#[must_use]
+pub fn without_credentials(place: &str) -> String {
+    let has_password = |rest: &str| rest.split_once('@').is_some_and(|(before, _)| before.contains(':'));
+    match place.split_once("://") {
+        Some((scheme, rest)) if scheme != "file" && (rest.contains('?') || has_password(rest)) => format!("{scheme}://…"),
+        _ => place.to_owned(),
+    }
 }

@@ -1,43 +1,16 @@
-//! How an object store is reached: by variables of its own, and by those of AWS where there are none. A key management service reads AWS's,
-//! too, and is often elsewhere.
+//! Amazon S3, and stores with its API.
 
-use super::{Store, StoreError, bad};
-use crate::variables::{STORE_VARIABLES, bare_value, is_of_a_service};
-use object_store::{
-    RetryConfig,
-    aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum},
-    path::Path as Location,
-};
-use std::{sync::Arc, time::Duration};
-use url::Url;
+use super::cloud::{REQUEST_TIMEOUT, SettingsError, Variables, retries};
+use crate::variables::S3_VARIABLES;
+use object_store::ClientConfigKey;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum};
 
-const OF_AWS: &str = "AWS_";
-/// One request moves at most a part: 8 MiB in this time is half a megabit a second.
-const REQUEST: &str = "120 seconds";
-/// No try begins after this time.
-const TRIES: Duration = Duration::from_secs(280);
+const VARIABLES: Variables<Key> = Variables { own: S3_VARIABLES, standard: "AWS_", key, group };
 
-impl Store {
-    pub(super) fn s3(place: &str, url: &Url) -> Result<Store, StoreError> {
-        if !url.username().is_empty() || url.password().is_some() || url.query().is_some() {
-            return Err(bad("s3://…", "the URL must not contain credentials; set them in environment variables"));
-        }
-        let texts = std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
-        let builder = builder(texts).map_err(|error| bad(place, error))?;
-        let objects = builder.with_url(place).build().map_err(|error| bad(place, error))?;
-        let prefix = Location::from_url_path(url.path()).map_err(|error| bad(place, error))?;
-        Ok(Store {
-            objects: Arc::new(objects),
-            prefix,
-            place: place.trim_end_matches('/').to_owned(),
-            directory: None,
-            unpacked: None,
-            cache: Arc::default(),
-        })
-    }
+fn key(name: &str) -> Option<Key> {
+    format!("aws_{name}").parse().ok()
 }
 
-/// Settings that come together: who sets one means none of the others' place.
 fn group(key: Key) -> Option<u8> {
     match key {
         Key::AccessKeyId | Key::SecretAccessKey | Key::Token => Some(0),
@@ -47,42 +20,22 @@ fn group(key: Key) -> Option<u8> {
     }
 }
 
-/// A store as these variables say. An empty one counts as not set: Compose writes `${X:-}` for that.
-///
-/// # Errors
-/// When one of its own variables is not known.
-fn builder(variables: impl Iterator<Item = (String, String)>) -> Result<AmazonS3Builder, String> {
-    let (mut own, mut of_aws) = (Vec::new(), Vec::new());
-    for (name, value) in variables {
-        let value = bare_value(&value).to_owned();
-        if value.is_empty() || (name.starts_with(STORE_VARIABLES) && is_of_a_service(&name)) {
-            continue;
-        }
-        let key = |rest: &str| format!("aws_{}", rest.to_ascii_lowercase()).parse::<Key>();
-        if let Some(rest) = name.strip_prefix(STORE_VARIABLES) {
-            own.push((
-                key(rest).map_err(|_| format!("unknown variable {name}: AWS_{rest} is not a known setting either"))?,
-                value,
-            ));
-        } else if let Some(key) = name.strip_prefix(OF_AWS).and_then(|rest| key(rest).ok()) {
-            of_aws.push((key, value));
-        }
-    }
-    of_aws
-        .retain(|(key, _)| own.iter().all(|(other, _)| other != key && (group(*key).is_none() || group(*key) != group(*other))));
-    let timeout = "aws_timeout".parse::<Key>().map_err(|error| error.to_string())?;
-    let retry = RetryConfig { retry_timeout: TRIES, ..RetryConfig::default() };
-    // Buckets whose objects are locked take nothing without a checksum.
-    let builder =
-        AmazonS3Builder::new().with_config(timeout, REQUEST).with_retry(retry).with_checksum_algorithm(Checksum::SHA256);
-    Ok(of_aws.into_iter().chain(own).fold(builder, |builder, (key, value)| builder.with_config(key, value)))
+pub(super) fn builder(variables: impl Iterator<Item = (String, String)>) -> Result<AmazonS3Builder, SettingsError> {
+    let defaults = AmazonS3Builder::new()
+        .with_config(Key::Client(ClientConfigKey::Timeout), REQUEST_TIMEOUT)
+        .with_retry(retries())
+        // Buckets whose objects are locked take nothing without a checksum.
+        .with_checksum_algorithm(Checksum::SHA256);
+    Ok(VARIABLES.read(variables)?.into_iter().fold(defaults, |builder, (key, value)| builder.with_config(key, value)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{entry::tests::full, store::PART_BYTES};
-    use std::sync::Mutex;
+    use crate::{Store, entry::tests::full, store::PART_BYTES};
+    use object_store::path::Path as Location;
+    use std::sync::{Arc, Mutex};
+    use std::time::Duration;
     use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
     use tokio::net::{TcpListener, TcpStream};
 
@@ -110,8 +63,9 @@ mod tests {
 
     #[test]
     fn every_variable_of_the_manual_is_known() {
-        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/docs/operate/recovery.md")).unwrap();
-        let quoted = page.split('`').skip(1).step_by(2).filter(|text| text.starts_with(STORE_VARIABLES));
+        let page =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/docs/operate/object-stores.md")).unwrap();
+        let quoted = page.split('`').skip(1).step_by(2).filter(|text| text.starts_with(S3_VARIABLES));
         let named: Vec<(&str, &str)> = quoted.map(|text| text.split_once('=').unwrap_or((text, "x"))).collect();
         assert_eq!(named.len(), 6, "{named:?}");
         assert_eq!(value(&named, Key::Region).as_deref(), Some("x"));
@@ -138,7 +92,7 @@ mod tests {
     #[test]
     fn a_variable_of_the_store_that_is_not_known_is_refused() {
         let misspelt = [("HOLDFAST_S3_ACESS_KEY".to_owned(), "secret".to_owned())];
-        let refused = builder(misspelt.into_iter()).unwrap_err();
+        let refused = builder(misspelt.into_iter()).unwrap_err().to_string();
         assert!(refused.contains("HOLDFAST_S3_ACESS_KEY") && !refused.contains("secret"), "{refused}");
     }
 
@@ -155,16 +109,9 @@ mod tests {
             // The whole object takes longer, a part of it does not.
             ("TIMEOUT", "2 seconds".to_owned()),
         ];
-        let settings = settings.into_iter().map(|(name, value)| (format!("{STORE_VARIABLES}{name}"), value));
+        let settings = settings.into_iter().map(|(name, value)| (format!("{S3_VARIABLES}{name}"), value));
         let objects = builder(settings).unwrap().with_url("s3://bucket").build().unwrap();
-        let store = Store {
-            objects: Arc::new(objects),
-            prefix: Location::default(),
-            place: "s3://bucket".to_owned(),
-            directory: None,
-            unpacked: None,
-            cache: Arc::default(),
-        };
+        let store = Store::new(Arc::new(objects), Location::default(), "s3://bucket".to_owned());
         let asked = Arc::new(Mutex::new(Vec::new()));
         let notes = asked.clone();
         tokio::spawn(async move {

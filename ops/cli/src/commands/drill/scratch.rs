@@ -92,7 +92,7 @@ impl Scratch {
     /// The server, without settings from the environment of this machine: a scratch node must not save where a real one does.
     fn command(&self) -> Command {
         let mut command = Command::new(&self.server);
-        let is_setting = |name: &str| name.starts_with("HOLDFAST_") && !name.starts_with(storage_backup::STORE_VARIABLES);
+        let is_setting = |name: &str| name.starts_with("HOLDFAST_") && !storage_backup::is_store_variable(name);
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(&name.to_string_lossy())) {
             command.env_remove(name);
         }
