@@ -220,21 +220,26 @@ impl Seen {
 }
 
 pub fn pass(name: &'static str, says: String) -> Indicator {
-    Indicator { name, status: Grade::Pass, says, why: None, value: None, unit: "" }
+    Indicator { name, status: Grade::Pass, says, why: None, fix: None, value: None, unit: "" }
 }
 
 pub fn warn(name: &'static str, says: String) -> Indicator {
-    Indicator { name, status: Grade::Warn, says, why: None, value: None, unit: "" }
+    Indicator { name, status: Grade::Warn, says, why: None, fix: None, value: None, unit: "" }
 }
 
 pub fn fail(name: &'static str, says: impl Into<String>) -> Indicator {
-    Indicator { name, status: Grade::Fail, says: says.into(), why: None, value: None, unit: "" }
+    Indicator { name, status: Grade::Fail, says: says.into(), why: None, fix: None, value: None, unit: "" }
 }
 
 impl Indicator {
     /// With what not everybody is told.
     pub fn because(self, why: String) -> Indicator {
         Indicator { why: Some(why), ..self }
+    }
+
+    /// With the command that fixes it, which `holdfast posture` shows.
+    pub fn fixed_by(self, command: String) -> Indicator {
+        Indicator { fix: Some(command), ..self }
     }
 
     pub fn with(self, value: f64, unit: &'static str) -> Indicator {

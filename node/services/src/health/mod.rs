@@ -81,6 +81,9 @@ pub struct Indicator {
     /// The rest, for the log and for callers with a valid token.
     #[serde(skip)]
     pub(crate) why: Option<String>,
+    /// The command that fixes it.
+    #[serde(skip)]
+    pub fix: Option<String>,
     /// For machines.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value: Option<f64>,

@@ -2,6 +2,7 @@
 
 mod access;
 mod finding;
+mod kind;
 mod recovery;
 mod secrets;
 mod subject;
