@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::{
-    Arg, CommandFactory, FromArgMatches, Parser,
+    Arg, Args, CommandFactory, FromArgMatches, Parser,
     builder::{PathBufValueParser, StringValueParser, TypedValueParser},
     error::ErrorKind,
 };
@@ -57,7 +57,18 @@ pub(crate) struct Cli {
 
 /// The tree as it is declared, which parses every command line in the end.
 pub(crate) fn command() -> clap::Command {
-    spelling::with_standard_flags(as_people_write(edits::extend(Cli::command())))
+    extended(Cli::command())
+}
+
+/// The part of [`command`] that these arguments name. Building the whole tree takes longer than most commands do.
+fn named_part(arguments: &[OsString]) -> clap::Command {
+    let words: Vec<&str> = arguments.iter().skip(1).filter_map(|word| word.to_str()).take_while(|word| *word != "--").collect();
+    let root = Globals::augment_args(clap::Command::new("holdfast")).subcommand_required(true);
+    extended(commands::with_named(root, &words))
+}
+
+fn extended(derived: clap::Command) -> clap::Command {
+    spelling::with_standard_flags(as_people_write(edits::extend(derived)))
 }
 
 /// The tree that help and completion show.
@@ -100,8 +111,13 @@ fn without_empty(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg {
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
     let arguments = commands::import::name_a_file(arguments.into_iter().collect());
     foreign::misdashed(&arguments, command).map_or(Ok(()), Err)?;
-    let mut line = Translation { arguments, tree: command(), entry: None };
-    let matches = match line.tree.try_get_matches_from_mut(&line.arguments) {
+    let mut line = Translation { tree: named_part(&arguments), arguments, entry: None };
+    // Aliases, help and errors need the whole tree.
+    let parsed = line.tree.try_get_matches_from_mut(&line.arguments).or_else(|_| {
+        line.tree = command();
+        line.tree.try_get_matches_from_mut(&line.arguments)
+    });
+    let matches = match parsed {
         Ok(matches) => matches,
         Err(error) => {
             line = translate(&line.arguments, error)?;
@@ -109,7 +125,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
         }
     };
     let invocation = Invocation::of(&line.tree, &matches);
-    invocation.check(&line.arguments, command)?;
+    invocation.check(&line.arguments, || named_part(&line.arguments))?;
     let noun = matches.subcommand_name().unwrap_or_default().to_owned();
     let command = match edits::Update::of(&invocation.path, invocation.command, invocation.matches) {
         Some(update) => Command::Update(Box::new(update)),

@@ -12,6 +12,18 @@ fn the_tree_is_well_formed() {
 }
 
 #[test]
+fn a_command_is_the_same_alone_as_in_the_whole_tree() {
+    fn described(command: &clap::Command) -> Vec<String> {
+        let own = command.get_arguments().map(|argument| format!("{} {argument:?}", command.get_name()));
+        own.chain(command.get_subcommands().flat_map(described)).collect()
+    }
+    for whole in command().get_subcommands() {
+        let part = named_part(&["holdfast".into(), whole.get_name().into()]);
+        assert_eq!(part.get_subcommands().map(described).collect::<Vec<_>>(), [described(whole)]);
+    }
+}
+
+#[test]
 fn a_path_behind_an_equal_sign_may_begin_with_a_tilde() {
     let matches = command().try_get_matches_from(["holdfast", "audit", "export", "--out=~/journal"]).unwrap();
     let export = matches.subcommand_matches("audit").and_then(|audit| audit.subcommand_matches("export")).unwrap();

@@ -72,9 +72,35 @@ use crate::{
     settings::Session,
 };
 
-/// What people do all day, then the nouns, and the verbs that need none.
-#[derive(Subcommand)]
-pub(crate) enum Command {
+/// Declares [`Command`] with these variants, and [`with_named`].
+macro_rules! commands {
+    ($($(#[$($attribute:tt)*])* $variant:ident $(($($arguments:tt)*))?,)*) => {
+        /// What people do all day, then the nouns, and the verbs that need none.
+        #[derive(Subcommand)]
+        pub(crate) enum Command {
+            $($(#[$($attribute)*])* $variant $(($($arguments)*))?,)*
+            /// The verb `update` of any noun, which `edits` adds to the tree.
+            #[command(skip)]
+            Update(Box<edits::Update>),
+        }
+
+        /// Adds only the top-level commands whose names are among `words`.
+        pub(crate) fn with_named(mut root: clap::Command, words: &[&str]) -> clap::Command {
+            $({
+                #[derive(Subcommand)]
+                enum Single {
+                    $(#[$($attribute)*])* $variant $(($($arguments)*))?,
+                }
+                if words.iter().any(|word| Single::has_subcommand(word)) {
+                    root = Single::augment_subcommands(root);
+                }
+            })*
+            root
+        }
+    };
+}
+
+commands! {
     /// Read one or more secrets.
     #[command(visible_alias = "read")]
     Get(secret::Get),
@@ -242,9 +268,6 @@ pub(crate) enum Command {
     /// Explain the exit codes.
     #[command(name = "exit-codes", long_about = exit::TABLE)]
     ExitCodes,
-    /// The verb `update` of any noun, which `edits` adds to the tree.
-    #[command(skip)]
-    Update(Box<edits::Update>),
 }
 
 /// Does what the command says. `tree` gives the whole command line, for the manual.

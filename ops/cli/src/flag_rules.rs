@@ -119,7 +119,7 @@ impl<'a> Invocation<'a> {
     }
 
     /// `tree` builds the tree of commands anew.
-    pub(crate) fn check(&self, arguments: &[OsString], tree: fn() -> Command) -> Result<(), clap::Error> {
+    pub(crate) fn check(&self, arguments: &[OsString], tree: impl Fn() -> Command) -> Result<(), clap::Error> {
         let found = self.unmet_dependency().or_else(|| self.repeated_key()).or_else(|| self.repeated_global(arguments, tree));
         found.map_or(Ok(()), |message| Err(self.command.clone().error(ErrorKind::ArgumentConflict, message)))
     }
@@ -152,7 +152,7 @@ impl<'a> Invocation<'a> {
     }
 
     /// Parses again with a copy of each global flag for each level, because clap keeps only the last level's value.
-    fn repeated_global(&self, arguments: &[OsString], tree: fn() -> Command) -> Option<String> {
+    fn repeated_global(&self, arguments: &[OsString], tree: impl Fn() -> Command) -> Option<String> {
         arguments.iter().skip(1).take(self.path.len()).find(|argument| argument.as_encoded_bytes().starts_with(b"-"))?;
         let root = tree().mut_args(|argument| argument.global(false)).ignore_errors(true);
         let globals: Vec<Arg> = root.get_arguments().cloned().collect();

@@ -45,13 +45,16 @@ const EDITS: &[(&str, &[&str])] = &[
 
 /// Adds `--dry-run` and `update` to the tree of commands.
 pub(crate) fn extend(mut tree: Command) -> Command {
-    for (noun, verbs) in EDITS {
+    // The tree may have only the commands that the command line names.
+    let present: Vec<String> = tree.get_subcommands().map(|command| command.get_name().to_owned()).collect();
+    let is_present = |noun: &str| present.iter().any(|name| noun.split(' ').next() == Some(name.as_str()));
+    for (noun, verbs) in EDITS.iter().filter(|(noun, _)| is_present(noun)) {
         for verb in *verbs {
             let command = find(&mut tree, noun.split(' ').chain([*verb]));
             *command = as_edit(std::mem::take(command));
         }
     }
-    for kind in kinds::KINDS {
+    for kind in kinds::KINDS.iter().filter(|kind| is_present(kind.noun)) {
         let noun = find(&mut tree, kind.noun.split(' '));
         let update = as_edit(update::command(kind, find(noun, [kind.model].into_iter())));
         *noun = std::mem::take(noun).subcommand(update);
