@@ -17,8 +17,15 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // The same contract leads to the same program on every disk.
     files.sort();
     let descriptors = protox::compile(files, ["proto"])?;
+    // Only comments are used. The other source locations are most of the descriptors, which a node decodes at each start.
+    let mut embedded = descriptors.clone();
+    for source in embedded.file.iter_mut().filter_map(|file| file.source_code_info.as_mut()) {
+        source.location.retain(|at| {
+            at.leading_comments.is_some() || at.trailing_comments.is_some() || !at.leading_detached_comments.is_empty()
+        });
+    }
     let out = std::path::PathBuf::from(std::env::var("OUT_DIR")?);
-    std::fs::write(out.join("descriptor.bin"), descriptors.encode_to_vec())?;
+    std::fs::write(out.join("descriptor.bin"), embedded.encode_to_vec())?;
     let methods = descriptors.file.iter().flat_map(|file| &file.service).flat_map(|service| &service.method);
     let unary = methods.filter(|method| !method.client_streaming() && !method.server_streaming()).count();
     // Ordered maps: a message that is encoded again must have the same bytes, or a repeated request would look like another one.
