@@ -13,6 +13,7 @@ pub use node_core::ambient::{Ambient, BootError};
 use node_core::backups::Saving;
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
+use node_core::clock::jump_file::JumpFile;
 use node_core::config::Config;
 use node_core::engine::Published;
 use node_core::engine::digests::Digests;
@@ -138,7 +139,8 @@ impl Node {
         let client_listener = TcpListener::from_std(client_listener).map_err(failed("listen.client"))?;
         let certificates = Arc::new(Certificates::load(&config.tls, config.node.id)?);
         let settings = config.clone();
-        let (around, tls) = (ambient.clone(), certificates.peer());
+        let clock = Arc::new(AgreedClock::new(ambient.clock.clone()));
+        let (around, tls, resumed) = (ambient.clone(), certificates.peer(), clock.clone());
         // Logs are read: that does not belong on the threads that serve.
         let opening = raft::offload(move || {
             let local = open_local(&settings, &around, unsealed)?;
@@ -148,10 +150,10 @@ impl Node {
             let channels = PeerChannels::new(trust.clone(), around.peers.dial());
             let opened = open_stores(&settings, &around, &local, &Rescue::new(&settings, &around, channels.clone()))?;
             proof.follow(opened.published.clone());
+            JumpFile::new(&around.disk, &settings.node.data).load(&resumed, &opened.journal);
             Ok::<_, BootError>((local, opened, trust, channels))
         });
         let (local, opened, trust, channels) = opening.await.map_err(failed("open the data directory"))??;
-        let clock = Arc::new(AgreedClock::new(ambient.clock.clone()));
         let ambient = Ambient { clock: clock.clone(), ..ambient };
         let ports = Ports { peer_listener, client_listener, certificates, trust, channels, clock, desk };
         let zone = config.node.zone.clone();
@@ -192,7 +194,7 @@ impl Node {
         let rotation = Arc::new(Rotation::new(holdings, peers, replica.clone(), engine.clone(), seal_desk.keeper().clone()));
         tasks::watch_logs(&config, &ambient, &replica, (acknowledged, engine.clone()), &mut others);
         node_services::tasks::start(Managed::new(&engine, &replica, &rotation, &config), &mut others, &stop_clients);
-        tasks::keep_time_and_places(&config, greetings, &clock, &mut others, &stop_peers);
+        tasks::keep_time_and_places(&config, &ambient, greetings, &clock, &mut others, &stop_peers);
         let features = tasks::start_features(&config, (&ambient, &local), &replica, &door, &mut others, &stop_peers)?;
         let health = parts::open_health((&config, &clock), &opened, (&door, &features), (&replica, &standbys), &certificates);
         tasks::watch_standbys(&standbys, awaited, &engine, &mut others, &stop_peers);

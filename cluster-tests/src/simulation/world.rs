@@ -11,7 +11,7 @@ use node::kit::{self, NodePlan};
 use node::outside_systems::OutsideSystems;
 use node_adapters::twin::Twin;
 use node_adapters::{Login, Outside, Place, Webhooks};
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use node_domain::members::Build;
 use parking_lot::Mutex;
 use proto::v1;
@@ -125,9 +125,9 @@ struct NodeClock {
 }
 
 impl Clock for NodeClock {
-    fn now(&self) -> Stamp {
+    fn now(&self) -> ClockTime {
         let since = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
-        Stamp((BEGINNING_US + since).saturating_add_signed(self.offset_ms.load(Ordering::Relaxed) * 1000))
+        ClockTime((BEGINNING_US + since).saturating_add_signed(self.offset_ms.load(Ordering::Relaxed) * 1000))
     }
 }
 

@@ -31,11 +31,17 @@ pub struct Issued {
     pub ca: String,
 }
 
-/// A new key and its certificate for `names`: host names and addresses, of which the first is its common name.
+/// A new key and its certificate for `names`: host names and addresses, of which the first is its common name. It is valid from
+/// `from_unix` until `days` after `now_unix`.
 ///
 /// # Errors
 /// When the authority cannot be used, or would end before the certificate.
-pub fn certificate(authority: &Authority, names: &[String], days: u32, now_unix: u64) -> Result<Issued, String> {
+pub fn certificate(
+    authority: &Authority,
+    names: &[String],
+    days: u32,
+    (from_unix, now_unix): (u64, u64),
+) -> Result<Issued, String> {
     let (Some(first), true) = (names.first(), days > 0) else {
         return Err("a certificate needs at least one name and a validity of at least one day".to_owned());
     };
@@ -48,7 +54,7 @@ pub fn certificate(authority: &Authority, names: &[String], days: u32, now_unix:
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let moment = |unix: u64| date_time_ymd(1970, 1, 1) + Duration::from_secs(unix);
-    params.not_before = moment(now_unix.saturating_sub(BEGINS_BEFORE_SECONDS));
+    params.not_before = moment(from_unix.saturating_sub(BEGINS_BEFORE_SECONDS));
     params.not_after = moment(until);
     let signed = KeyPair::generate().and_then(|key| Ok((params.signed_by(&key, &issuer)?, key)));
     let (certificate, key) = signed.map_err(|error| format!("cannot sign the certificate: {error}"))?;
@@ -122,7 +128,7 @@ mod tests {
     #[test]
     fn a_certificate_is_signed_for_its_names_and_its_time() {
         let authority = authority(IsCa::Ca(BasicConstraints::Constrained(0)));
-        let issued = certificate(&authority, &["db.example.com".to_owned(), "10.0.0.1".to_owned()], 30, NOW).unwrap();
+        let issued = certificate(&authority, &["db.example.com".to_owned(), "10.0.0.1".to_owned()], 30, (NOW, NOW)).unwrap();
         let (_, pem) = parse_x509_pem(issued.certificate.as_bytes()).unwrap();
         let (_, ca) = parse_x509_pem(issued.ca.as_bytes()).unwrap();
         let (read, ca) = (pem.parse_x509().unwrap(), ca.parse_x509().unwrap());
@@ -142,7 +148,7 @@ mod tests {
             assert!(openssl.arg("-keyout").arg(&key).arg("-out").arg(&pem).output().unwrap().status.success());
             let read = |path| std::fs::read_to_string(path).unwrap();
             let authority = Authority { certificate_pem: read(&pem), key_pem: read(&key).into() };
-            let refusal = certificate(&authority, &["db".to_owned()], 1, 0).err();
+            let refusal = certificate(&authority, &["db".to_owned()], 1, (0, 0)).err();
             assert_eq!(
                 refusal.as_ref().map(|why| why.contains("repeats an attribute")),
                 (!is_issued).then_some(true),
@@ -156,14 +162,14 @@ mod tests {
         let apart = authority(IsCa::Ca(BasicConstraints::Unconstrained));
         let certificate_pem = format!("{}{}", apart.certificate_pem, String::from_utf8_lossy(apart.key_pem.expose()));
         let together = Authority { certificate_pem, key_pem: apart.key_pem };
-        assert_eq!(certificate(&together, &["db".to_owned()], 1, NOW).unwrap().ca, apart.certificate_pem);
+        assert_eq!(certificate(&together, &["db".to_owned()], 1, (NOW, NOW)).unwrap().ca, apart.certificate_pem);
     }
 
     #[test]
     fn an_authority_that_cannot_sign_this_is_refused() {
         let name = ["db".to_owned()];
         let good = authority(IsCa::Ca(BasicConstraints::Unconstrained));
-        let why = |authority: &Authority, days| certificate(authority, &name, days, NOW).err().unwrap_or_default();
+        let why = |authority: &Authority, days| certificate(authority, &name, days, (NOW, NOW)).err().unwrap_or_default();
         assert!(why(&good, 400).contains("renew it first"));
         assert!(why(&authority(IsCa::NoCa), 1).contains("cannot sign"));
         let other = authority(IsCa::Ca(BasicConstraints::Unconstrained));

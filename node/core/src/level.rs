@@ -27,7 +27,7 @@ use storage::{planted, snapshot};
 /// 11: standby members and their promotion are recorded.
 /// 12: logins record what their identity provider stated.
 /// 13: a new TTL never applies to existing versions.
-/// 14: exposures and corrections of log time are recorded.
+/// 14: exposures are recorded.
 const LEVEL: u32 = 14;
 
 // Operations with new numbers need this build.

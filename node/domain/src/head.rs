@@ -11,7 +11,7 @@ use crate::decide::{
 };
 use crate::event::Event;
 use crate::identity::{IdentityEvent, user_principal};
-use crate::ids::{Accessor, PrincipalName, RequestId, Revision, Stamp, TokenHash};
+use crate::ids::{Accessor, PrincipalName, RequestId, Revision, Stamp, Times, TokenHash};
 use crate::limits;
 use crate::operation::ROLE_IDS_LEVEL;
 use crate::record::Digest;
@@ -41,9 +41,10 @@ pub struct Ask {
 impl Ask {
     /// What is known of the request when it is decided at this time.
     #[must_use]
-    pub fn at(&self, stamp: Stamp) -> Context {
+    pub fn at(&self, times: Times) -> Context {
+        let Times { log: stamp, clock, retention } = times;
         let Ask { credential, request, fingerprint, address, .. } = *self;
-        Context { stamp, credential, address, request, fingerprint, vault: None }
+        Context { stamp, clock, retention, credential, address, request, fingerprint, vault: None }
     }
 }
 
@@ -94,15 +95,28 @@ impl Head {
         true
     }
 
+    /// As [`Head::decide_at`], while the clock agrees with the log.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn decide(&mut self, log: Stamp, ask: Ask, command: Command) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
+        self.decide_at(Times::at(log.max(Stamp(self.state.stamp().0 + 1))), ask, command)
+    }
+
     /// Decides one request and moves on by what was decided; a refusal is decided and moved on by too.
     ///
-    /// `now` is the leader's clock; the stamp is later than every stamp before it even where the clock went back.
+    /// The stamp is later than every stamp before it even where the clock went back.
     ///
     /// # Errors
     /// When what was decided does not fit the state it was decided on: a bug, and the node must stop.
-    pub fn decide(&mut self, now: Stamp, ask: Ask, command: Command) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
-        let stamp = now.max(Stamp(self.state.stamp().0 + 1));
-        let (context, command) = ask.at(stamp).of(command);
+    pub fn decide_at(
+        &mut self,
+        times: Times,
+        ask: Ask,
+        command: Command,
+    ) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
+        let stamp = times.log.max(Stamp(self.state.stamp().0 + 1));
+        let (context, command) = ask.at(Times { log: stamp, ..times }).of(command);
         let (read, command) = concurrent_edits::split_condition(&self.state, command);
         let shown = context.credential.as_ref().and_then(|hash| self.state.token(hash)).cloned();
         let token = authenticate(&self.state, &context, &command).ok().cloned();

@@ -1,5 +1,9 @@
 //! Names and numbers, each its own type. Texts are parsed here and nowhere else.
 
+mod time;
+
+pub use time::{ClockTime, Stamp, Times};
+
 use crate::limits;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -23,24 +27,6 @@ pub struct Revision(pub u64);
 /// The record number at which a secret was created: unique for ever.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SecretId(pub u64);
-
-/// The leader's clock in a record: microseconds since 1970, strictly increasing along the log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Stamp(pub u64);
-
-impl Stamp {
-    /// The stamp `ms` milliseconds later.
-    #[must_use]
-    pub fn plus_ms(self, ms: u64) -> Stamp {
-        Stamp(self.0.saturating_add(ms.saturating_mul(1000)))
-    }
-
-    /// Milliseconds since 1970.
-    #[must_use]
-    pub fn as_ms(self) -> u64 {
-        self.0 / 1000
-    }
-}
 
 /// Why a text is not the name that it should be.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]

@@ -86,7 +86,7 @@ impl Ender {
                 next_round = Instant::now() + ROUND;
             }
             let view = self.engine.view();
-            let (looked_at, now, taken) = (view.clone(), self.clock.now(), busy.clone());
+            let (looked_at, now, taken) = (view.clone(), self.clock.log_time(&view.state), busy.clone());
             let Ok(found) = raft::offload(move || removable(&looked_at.state, now, &taken)).await else { return };
             for lease in found {
                 busy.insert(place(&lease));
@@ -102,7 +102,8 @@ impl Ender {
 
     /// Records the end of leases whose time is up or whose token has ended, those first that ended first.
     async fn end_what_is_over(&self) {
-        let (view, now) = (self.engine.view(), self.clock.now());
+        let view = self.engine.view();
+        let now = self.clock.log_time(&view.state);
         if view.state.areas().leases.count() == 0 {
             return;
         }

@@ -9,7 +9,7 @@ mod form;
 
 use crate::outgoing::{Outgoing, chain};
 use node_core::config::TelemetryConfig;
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use parking_lot::Mutex;
 use std::time::Duration;
 use storage_crypto::hex;
@@ -56,7 +56,7 @@ struct Trace {
     request: [u8; 16],
     operation: &'static str,
     outcome: Outcome,
-    ended: Stamp,
+    ended: ClockTime,
     took: Duration,
     /// How much of that the record took.
     recorded: Duration,
@@ -85,7 +85,7 @@ impl Traces {
         traced: Traced,
         request: [u8; 16],
         (operation, outcome): (&'static str, Outcome),
-        (submitted, ended): (Instant, Stamp),
+        (submitted, ended): (Instant, ClockTime),
     ) {
         let trace = Trace {
             parent: traced.parent,
@@ -174,7 +174,7 @@ mod tests {
         let traces = traces("http://127.0.0.1:1");
         for _ in 0..2 * WAITING_MAX {
             let traced = traces.begin(&HeaderMap::new()).unwrap();
-            traces.end(traced, [1; 16], ("secret.read", Outcome::Done), (Instant::now(), Stamp(1)));
+            traces.end(traced, [1; 16], ("secret.read", Outcome::Done), (Instant::now(), ClockTime(1)));
         }
         assert_eq!(traces.waiting.lock().len(), WAITING_MAX);
     }

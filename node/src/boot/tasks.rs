@@ -6,6 +6,7 @@ use node_core::archive;
 use node_core::backups::Saving;
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
+use node_core::clock::jump_file::JumpFile;
 use node_core::config::Config;
 use node_core::engine::Engine;
 use node_core::engine::contact::Contact;
@@ -100,6 +101,7 @@ pub(super) fn save_by_itself(
 /// Tells the others where this node is, goes by their time, and removes read nodes that have vanished.
 pub(super) fn keep_time_and_places(
     config: &Config,
+    ambient: &Ambient,
     greetings: Greetings,
     clock: &Arc<AgreedClock>,
     tasks: &mut JoinSet<Result<(), String>>,
@@ -109,6 +111,7 @@ pub(super) fn keep_time_and_places(
     let timeout = Duration::from_millis(config.scaling.remove_after_ms);
     until(stop, tasks, members::read_nodes::remove_silent(greetings.replica().clone(), timeout));
     until(stop, tasks, greetings.keep_up());
+    until(stop, tasks, JumpFile::new(&ambient.disk, &config.node.data).maintain(clock.clone()));
 }
 
 /// Measures the lag of the standbys, and finishes interrupted switches.

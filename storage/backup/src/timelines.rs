@@ -82,7 +82,9 @@ impl Timeline<'_> {
             Some(_) => self.entries.last().map_or(0, saved_us).saturating_add(OUTLIVED_US),
             None => self.entries.first().map_or(0, saved_us),
         };
-        earlier.epoch < self.epoch && earlier.entries.last().is_none_or(|newest| newest.stamp_us <= deadline_us)
+        // After a clock jump the earlier timeline's log time is ahead, which does not mean that it kept running.
+        let written_us = |entry: &Entry| entry.stamp_us.min(entry.created_ms.saturating_mul(1000));
+        earlier.epoch < self.epoch && earlier.entries.last().is_none_or(|newest| written_us(newest) <= deadline_us)
     }
 
     fn includes(&self, epoch: u32) -> bool {

@@ -4,7 +4,7 @@ use crate::input::text;
 use node_domain::guard::{AlertKind, Classes, Reuse, Severity};
 use node_domain::identity::NameGlob;
 use node_domain::ids::{
-    Accessor, EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, RuleName, SecretPath, SinkName, Stamp,
+    Accessor, ClockTime, EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, RuleName, SecretPath, SinkName,
 };
 use node_domain::operation::Operation;
 use node_domain::policy::{Capabilities, Capability, Hours, PathPattern};
@@ -45,9 +45,9 @@ fn one(line: &str) {
     if let Ok(hours) = Hours::parse(line) {
         assert_eq!(Hours::parse(&hours.to_string()).ok(), Some(hours), "hours change when they are written");
         for day in 0..8u64 {
-            let _ = hours.hold_at(Stamp(day * 86_400_000_000));
+            let _ = hours.hold_at(ClockTime(day * 86_400_000_000));
         }
-        let _ = hours.hold_at(Stamp(u64::MAX));
+        let _ = hours.hold_at(ClockTime(u64::MAX));
     }
     if let Ok(accessor) = Accessor::parse(line) {
         assert_eq!(Accessor::parse(&accessor.to_string()).ok(), Some(accessor), "an accessor changes when it is written");

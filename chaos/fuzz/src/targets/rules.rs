@@ -2,7 +2,7 @@
 
 use crate::input::{Input, part};
 use crate::protobuf;
-use node_domain::ids::{PolicyName, Stamp};
+use node_domain::ids::{ClockTime, PolicyName, Stamp};
 use node_domain::policy::{Circumstances, Grants, Policy};
 use prost::Message;
 use proto::v1;
@@ -23,7 +23,13 @@ fn judged(policy: Policy) {
         policy.rules.iter().map(|rule| (rule.environment.clone(), rule.path.to_string().replace('*', "x"))).collect();
     let capabilities: Vec<_> = node_domain::policy::Capability::ALL.iter().map(|(capability, _)| *capability).collect();
     let grants = Grants::of([Arc::new(policy)]);
-    let at = Circumstances { address: None, now: Stamp(1_790_000_000_000_000), mfa: false, token_created: Stamp(5) };
+    let at = Circumstances {
+        address: None,
+        now: Stamp(1_790_000_000_000_000),
+        clock: ClockTime(1_790_000_000_000_000),
+        mfa: false,
+        token_created: Stamp(5),
+    };
     for (environment, path) in about.iter().take(4) {
         for capability in &capabilities {
             drop(grants.judge(*capability, environment.as_ref(), path, &at));

@@ -8,7 +8,7 @@ use node::boot::{Ambient, Node};
 use node::clock::{Clock, SystemClock};
 use node::config::Config;
 use node::kit;
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use proto::v1;
 use proto_client::{Client, ClientConfig, Token};
 use std::path::Path;
@@ -24,8 +24,8 @@ const HOUR_US: i64 = 3_600_000_000;
 struct Shifted(Arc<AtomicI64>);
 
 impl Clock for Shifted {
-    fn now(&self) -> Stamp {
-        Stamp(SystemClock.now().0.saturating_add_signed(self.0.load(Ordering::Relaxed)))
+    fn now(&self) -> ClockTime {
+        ClockTime(SystemClock.now().0.saturating_add_signed(self.0.load(Ordering::Relaxed)))
     }
 }
 

@@ -108,7 +108,7 @@ impl Question<'_> {
     }
 
     fn asking<'a>(&'a self, vault: Option<&'a AclRequest>) -> Asking<'a> {
-        Asking { token: &self.holder.token, address: None, now: self.holder.state.stamp(), vault }
+        Asking { vault, ..Asking::at(&self.holder.token, self.holder.state.stamp()) }
     }
 
     fn can_hold(&self, conditions: &Conditions) -> bool {

@@ -41,7 +41,11 @@ impl Monitor {
                 let Lag { records, oldest } = lag(&services, &view.state, stream).await;
                 // A record that is not on this node is older than all that are.
                 let oldest = if records > 0 && oldest.is_none() { stamp_after(&services, 0).await } else { oldest };
-                lags.push((stream, records, oldest.map_or(0, |oldest| clock.now().as_ms().saturating_sub(oldest.as_ms()))));
+                lags.push((
+                    stream,
+                    records,
+                    oldest.map_or(0, |oldest| clock.log_time(&view.state).as_ms().saturating_sub(oldest.as_ms())),
+                ));
             }
             for kind in StreamKind::ALL {
                 let of_kind = || lags.iter().filter(|(stream, ..)| stream.destination.kind == *kind);

@@ -23,7 +23,7 @@ pub(super) const METRICS: &[Metric] = &[
 pub(super) async fn update_gauges(context: FeatureContext) {
     loop {
         let view = context.services.view();
-        update(&view.state, view.state.stamp().max(context.clock.now()));
+        update(&view.state, context.clock.log_time(&view.state));
         drop(view);
         tokio::time::sleep(UPDATE_PERIOD).await;
     }

@@ -15,7 +15,7 @@ const ADVANCE: PeriodicTask = PeriodicTask {
 
 pub(super) async fn advance_requests(FeatureContext { services, replica, clock, .. }: FeatureContext) {
     let plan = move |_: &Engine, view: &View| -> Vec<AreaUpkeep> {
-        let due = view.state.break_glass_due(view.state.stamp().max(clock.now()));
+        let due = view.state.break_glass_due(clock.log_time(&view.state));
         due.take(STEPS_MAX).map(|id| AreaUpkeep::BreakGlass(BreakGlassUpkeep::Advance { id })).collect()
     };
     run_periodically(services.engine.clone(), replica, ADVANCE, plan).await;

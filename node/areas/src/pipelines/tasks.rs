@@ -12,7 +12,7 @@ const EXPIRE: PeriodicTask =
 
 pub(super) async fn expire_runs(FeatureContext { services, replica, clock, .. }: FeatureContext) {
     let plan = move |_: &Engine, view: &View| -> Vec<AreaUpkeep> {
-        let expired = view.state.expired_pipeline_runs(view.state.stamp().max(clock.now()));
+        let expired = view.state.expired_pipeline_runs(clock.log_time(&view.state));
         expired.take(STEPS_MAX).map(|id| AreaUpkeep::Pipelines(PipelinesUpkeep::Expire { id })).collect()
     };
     run_periodically(services.engine.clone(), replica, EXPIRE, plan).await;

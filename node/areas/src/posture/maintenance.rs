@@ -14,8 +14,11 @@ impl MaintenanceService {
     pub(super) async fn announce(&self, call: Call<v1::AnnounceMaintenanceRequest>) -> Reply<v1::PlannedMaintenance> {
         let services = self.0.services();
         let (caller, message) = services.receive_change(call, Operation::MaintenanceAnnounce);
-        let starts =
-            if message.starts_at_ms == 0 { self.0.now(&services.view().state) } else { Stamp(0).plus_ms(message.starts_at_ms) };
+        let starts = if message.starts_at_ms == 0 {
+            services.authn.clock.now().as_stamp()
+        } else {
+            Stamp(0).plus_ms(message.starts_at_ms)
+        };
         let (text, duration_ms) = (message.text.clone(), message.duration_ms);
         let when = format!("from {} to {} UTC", minute(starts), minute(starts.plus_ms(duration_ms)));
         let command = posture(PostureCommand::Announce { text, starts, duration_ms, when });
@@ -26,8 +29,8 @@ impl MaintenanceService {
     pub(super) async fn list(&self, call: Call<v1::ListMaintenanceRequest>) -> Reply<v1::ListMaintenanceResponse> {
         let (caller, message) = self.0.services().receive(call, Operation::MaintenanceList);
         let done = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ListMaintenance))).await?;
-        let state = &done.view.state;
-        let planned = state.areas().posture.windows().filter(|window| !window.is_cancelled && window.ends > state.stamp());
+        let (state, now) = (&done.view.state, self.0.services().authn.clock.now());
+        let planned = state.areas().posture.windows().filter(|window| !window.is_cancelled && window.ends.as_clock_time() > now);
         let mut windows: Vec<_> = planned.map(show_maintenance).collect();
         windows.sort_by_key(|window| window.starts_at_ms);
         Ok(v1::ListMaintenanceResponse { windows, index: done.index })

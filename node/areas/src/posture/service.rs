@@ -43,7 +43,7 @@ impl Shared {
     }
 
     pub(super) fn now(&self, state: &State) -> Stamp {
-        state.stamp().max(self.context.clock.now())
+        self.context.clock.log_time(state)
     }
 
     /// Runs `work` off the async threads. It keeps its place even if its caller stops waiting.

@@ -2,7 +2,7 @@
 
 use node_core::engine::View;
 use node_domain::areas::protection::CANARIES_PATH;
-use node_domain::ids::{EnvironmentName, Stamp};
+use node_domain::ids::{ClockTime, EnvironmentName, Stamp};
 use node_domain::policy::vault_settings::is_setting;
 use node_domain::policy::{Asking, Capability};
 use node_domain::secret::Secret;
@@ -18,15 +18,15 @@ use std::sync::Arc;
 pub(super) struct Viewer {
     view: Arc<View>,
     /// `None` is the cluster itself, which sees everything except what depends on values.
-    caller: Option<(Token, Option<IpAddr>)>,
+    caller: Option<(Token, Option<IpAddr>, ClockTime)>,
     pub(super) now: Stamp,
 }
 
 impl Viewer {
     /// `view` contains the record of the caller's request.
     pub(super) fn caller(caller: &Caller, view: &Arc<View>) -> Result<Viewer, Rejection> {
-        let Asking { token, address, now, .. } = caller.asking(view, caller.token_of_answer(view)?);
-        Ok(Viewer { view: view.clone(), caller: Some((token.clone(), address)), now })
+        let Asking { token, address, now, clock, .. } = caller.asking(view, caller.token_of_answer(view)?);
+        Ok(Viewer { view: view.clone(), caller: Some((token.clone(), address, clock)), now })
     }
 
     pub(super) fn cluster(view: Arc<View>, now: Stamp) -> Viewer {
@@ -89,6 +89,12 @@ impl Viewer {
     }
 
     fn asking(&self) -> Option<Asking<'_>> {
-        self.caller.as_ref().map(|(token, address)| Asking { token, address: *address, now: self.now, vault: None })
+        self.caller.as_ref().map(|(token, address, clock)| Asking {
+            token,
+            address: *address,
+            now: self.now,
+            clock: *clock,
+            vault: None,
+        })
     }
 }

@@ -57,7 +57,7 @@ impl Checkpoints {
     }
 
     pub(super) fn now(&self, state: &State) -> Stamp {
-        state.stamp().max(self.context.clock.now())
+        self.context.clock.log_time(state)
     }
 
     pub(super) async fn submit(&self, upkeep: ProofsUpkeep) -> Result<(), Refused> {

@@ -43,7 +43,7 @@ pub(super) async fn follow_journal(FeatureContext { services, replica, clock, ..
         let is_possible = replica.leads() && view.state.members().level() >= Operation::DetectionReport.level();
         let mut is_behind = false;
         if is_possible && Detector::is_needed(&view.state.areas().protection) {
-            let now = clock.now();
+            let now = clock.log_time(&view.state);
             let kept = follower.take().and_then(|known| known.reconfigured(&view));
             follower =
                 read_on(&engine, kept.unwrap_or_else(|| Follower::new(&engine, &view, now)), view.state.revision().0).await;

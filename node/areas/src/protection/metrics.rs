@@ -24,7 +24,7 @@ pub(super) const METRICS: &[Metric] = &[
 pub(super) async fn update_gauges(context: FeatureContext) {
     loop {
         let view = context.services.view();
-        let now = view.state.stamp().max(context.clock.now());
+        let now = context.clock.log_time(&view.state);
         for action in Action::ALL {
             let count = view.state.areas().protection.active_measures(now).filter(|measure| measure.action == *action).count();
             ::metrics::gauge!("holdfast_protection_measures_active", "action" => action.word()).set(count as f64);

@@ -18,7 +18,7 @@ const DUE: PeriodicTask =
 
 pub(super) async fn escalate_and_end(FeatureContext { services, replica, clock, .. }: FeatureContext) {
     let plan = move |_: &Engine, view: &View| -> Vec<AreaUpkeep> {
-        view.state.protection_due(view.state.stamp().max(clock.now())).take(STEPS_MAX).map(AreaUpkeep::Protection).collect()
+        view.state.protection_due(clock.log_time(&view.state)).take(STEPS_MAX).map(AreaUpkeep::Protection).collect()
     };
     run_periodically(services.engine.clone(), replica, DUE, plan).await;
 }
@@ -28,7 +28,7 @@ pub(super) async fn rotate_what_was_read(FeatureContext { services, replica, clo
         tokio::time::sleep(PERIOD).await;
         let due: Vec<_> = {
             let view = services.view();
-            let active = view.state.areas().protection.active_measures(view.state.stamp().max(clock.now()));
+            let active = view.state.areas().protection.active_measures(clock.log_time(&view.state));
             active.filter(|measure| measure.action == Action::Rotate).take(STEPS_MAX).cloned().collect()
         };
         for measure in due {

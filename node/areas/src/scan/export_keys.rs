@@ -2,7 +2,7 @@
 
 use node_core::engine::sealing::Sealing;
 use node_domain::Rejection;
-use node_domain::ids::{SecretId, Stamp};
+use node_domain::ids::{ClockTime, SecretId};
 use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::hex;
 use storage_crypto::key::Key;
@@ -57,7 +57,7 @@ pub(super) struct Cursor {
 
 impl Cursor {
     /// An empty text starts a new export.
-    pub(super) fn parse(text: &str, now: Stamp, entropy: &dyn Entropy) -> Result<Cursor, Rejection> {
+    pub(super) fn parse(text: &str, now: ClockTime, entropy: &dyn Entropy) -> Result<Cursor, Rejection> {
         if text.is_empty() {
             let mut export: ExportId = random(entropy);
             export[..8].copy_from_slice(&now.as_ms().to_be_bytes());
@@ -85,13 +85,13 @@ mod tests {
 
     #[test]
     fn a_cursor_continues_its_export_for_ten_minutes() {
-        let (entropy, now) = (SeededEntropy::new(1), Stamp(0).plus_ms(1_000_000_000));
+        let (entropy, now) = (SeededEntropy::new(1), ClockTime(0).plus_ms(1_000_000_000));
         let first = Cursor { after: SecretId(7), ..Cursor::parse("", now, &entropy).unwrap() };
         let next = Cursor::parse(&first.text(), now.plus_ms(PAGING_MS_MAX), &entropy).unwrap();
         assert_eq!((next.export, next.after), (first.export, SecretId(7)));
         assert_ne!(Cursor::parse("", now, &entropy).unwrap().export, first.export);
         assert!(Cursor::parse(&first.text(), now.plus_ms(PAGING_MS_MAX + 1), &entropy).is_err());
-        assert!(Cursor::parse(&first.text(), Stamp(0), &entropy).is_err());
+        assert!(Cursor::parse(&first.text(), ClockTime(0), &entropy).is_err());
         assert!(Cursor::parse("00", now, &entropy).is_err());
     }
 }

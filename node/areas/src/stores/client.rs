@@ -59,7 +59,7 @@ async fn credential(
     let unusable = |why: node_domain::Rejection| format!("its credential cannot be used: {why}");
     let secret = view.state.environment(environment).and_then(|home| home.secret(path)).map_err(unusable)?;
     let version = secret.readable(None).map_err(unusable)?;
-    if secret.end_of(version).is_some_and(|end| end <= context.clock.now()) {
+    if secret.end_of(version).is_some_and(|end| end <= context.clock.log_time(&view.state)) {
         return Err(format!("its credential {path} has expired"));
     }
     let (_, plaintext) = context

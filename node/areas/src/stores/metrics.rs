@@ -39,7 +39,8 @@ struct Gauges {
 pub(super) async fn update_gauges(context: FeatureContext) {
     let mut reported: Vec<(String, String)> = Vec::new();
     loop {
-        let (view, now, began) = (context.services.view(), context.clock.now(), Instant::now());
+        let view = context.services.view();
+        let (now, began) = (context.clock.log_time(&view.state), Instant::now());
         let current = if view.state.areas().stores.is_empty() {
             drop(view);
             BTreeMap::new()

@@ -21,6 +21,7 @@ use axum::response::{AppendHeaders, IntoResponse, Response};
 use axum::routing::{get, put};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use node_domain::ids::Stamp;
 use std::sync::Arc;
 use std::time::Duration;
 use zeroize::Zeroizing;
@@ -78,7 +79,7 @@ impl Sessions {
     }
 
     fn grant_in(&self, session: &Session, authorization: HeaderValue) -> Option<Grant> {
-        Grant::of(&self.context.services, &session.authorization, authorization, self.context.clock.now())
+        Grant::of(&self.context.services, &session.authorization, authorization, self.now())
     }
 
     fn decrypt(&self, headers: &HeaderMap, name: &str, purpose: &str) -> Option<Session> {
@@ -100,8 +101,13 @@ impl Sessions {
         Some(URL_SAFE_NO_PAD.encode(ciphertext))
     }
 
+    /// Log time, so that a session which has timed out stays so when the clocks go back.
+    fn now(&self) -> Stamp {
+        self.context.clock.log_time(&self.context.services.view().state)
+    }
+
     fn now_ms(&self) -> u64 {
-        self.context.clock.now().0 / 1000
+        self.now().as_ms()
     }
 
     fn idle_timeout_ms(&self) -> u64 {

@@ -5,6 +5,7 @@ use super::{BackupError, BackupTracker, failed};
 use crate::ambient::Ambient;
 use crate::engine::snapshots::Snapshots;
 use crate::engine::{Published, Sealing, View};
+use node_domain::ids::Stamp;
 use raft::Replica;
 use raft::timeline::{LogPayloads, read_position};
 use std::io;
@@ -90,8 +91,8 @@ impl Backups {
         tokio::task::spawn_blocking(move || own.finish(path, None, note)).await.map_err(failed)?
     }
 
-    pub(super) fn now(&self) -> node_domain::ids::Stamp {
-        self.ambient.clock.now()
+    pub(super) fn log_time(&self, state: &node_domain::State) -> Stamp {
+        self.ambient.clock.log_time(state)
     }
 
     fn next_path(&self) -> PathBuf {

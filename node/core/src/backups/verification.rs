@@ -95,9 +95,10 @@ impl Saving {
         drop(view);
         tracker.progress.send_modify(|progress| progress.check_begun += 1);
         let verified = self.verify().await;
+        let now = self.backups.log_time(&self.engine.view().state);
         tracker.progress.send_modify(|progress| {
             progress.check_ended = progress.check_begun;
-            (progress.checked_at, progress.is_unconfirmed) = (Some(self.backups.now()), false);
+            (progress.checked_at, progress.is_unconfirmed) = (Some(now), false);
             progress.check_error = verified.as_ref().err().map(ToString::to_string);
             // The first snapshot of an epoch is still to come.
             let found = verified.as_ref().ok().filter(|verified| full.is_some() || verified.restorable.revision > 0);

@@ -4,8 +4,11 @@
 //! middle, so that one machine never carries the log's time ahead. A clock that leaps is not believed until the others have been asked.
 //! Once a node has compared, only a majority that agrees changes its time: one other clock alone does not.
 
-use super::{Clock, Pace};
-use node_domain::ids::Stamp;
+use super::Clock;
+use super::jumps::Jumps;
+use super::pace::{Pace, Reading};
+use node_domain::State;
+use node_domain::ids::{ClockTime, Stamp};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,14 +24,18 @@ const FORGOTTEN: Duration = Duration::from_secs(30);
 pub struct AgreedClock {
     own: Arc<dyn Clock>,
     known: Mutex<Known>,
+    /// Follows committed stamps only, so a clock that was wrong on this node alone leaves no trace in it.
+    log: Mutex<Pace>,
+    /// With the moment of their last reading.
+    jumps: Mutex<(Jumps, Instant)>,
 }
 
 struct Known {
     /// By member, what its clock said; none of a member that answers and cannot say.
-    others: BTreeMap<u64, (Instant, Option<Pace>)>,
+    others: BTreeMap<u64, (Instant, Option<Reading>)>,
     verdict: Verdict,
     /// What the members' time was when they were last compared.
-    since: Pace,
+    since: Reading,
     is_compared: bool,
 }
 
@@ -62,19 +69,36 @@ fn us(time: Duration) -> u64 {
 
 impl AgreedClock {
     pub fn new(own: Arc<dyn Clock>) -> AgreedClock {
-        let since = Pace::new(own.now());
+        let since = Reading::new(own.now());
         let known = Known { others: BTreeMap::new(), verdict: Verdict::default(), since, is_compared: false };
-        AgreedClock { own, known: Mutex::new(known) }
+        let jumps = Mutex::new((Jumps::since(own.now()), Instant::now()));
+        AgreedClock { own, known: Mutex::new(known), log: Mutex::new(Pace::new(Stamp(0))), jumps }
+    }
+
+    /// Continues with what an earlier run of this node has seen.
+    pub(super) fn resume(&self, jumps: Jumps) {
+        *self.jumps.lock() = (jumps, Instant::now());
+    }
+
+    /// The jumps up to this moment.
+    pub(super) fn jumps(&self) -> Jumps {
+        self.retention_time();
+        self.jumps.lock().0.clone()
+    }
+
+    /// Log time as it has advanced from the committed `state`, whatever the clock says.
+    pub(crate) fn paced(&self, state: &State) -> Stamp {
+        self.log.lock().at_least(state.stamp())
     }
 
     /// What this node's own clock says, right or wrong.
-    pub fn own(&self) -> Stamp {
+    pub fn own(&self) -> ClockTime {
         self.own.now()
     }
 
     /// Takes down what a member's clock says now; none where it answers and cannot say.
-    pub fn note(&self, member: u64, now: Option<Stamp>) {
-        self.known.lock().others.insert(member, (Instant::now(), now.map(Pace::new)));
+    pub fn note(&self, member: u64, now: Option<ClockTime>) {
+        self.known.lock().others.insert(member, (Instant::now(), now.map(Reading::new)));
     }
 
     /// Compares the clocks of `voters`, of which this node `own` may be one.
@@ -85,13 +109,13 @@ impl AgreedClock {
         let before = known.is_compared;
         known.is_compared |= 2 * answering > voters.len();
         let now = self.own.now();
-        let ahead = |said: &Pace| said.at_full_pace().0.checked_signed_diff(now.0).unwrap_or(i64::MAX);
+        let ahead = |said: &Reading| said.extrapolated().0.checked_signed_diff(now.0).unwrap_or(i64::MAX);
         let verdict = Verdict::of(known.others.values().filter_map(|(_, said)| said.as_ref().map(ahead)));
         if before && verdict.correction_us != 0 && !verdict.is_wrong {
             return;
         }
         known.verdict = verdict;
-        known.since = Pace::new(corrected(now, verdict));
+        known.since = Reading::new(corrected(now, verdict));
     }
 
     /// Whether a majority was asked since this node started: what it stamps before may be wrong.
@@ -103,7 +127,7 @@ impl AgreedClock {
     pub(crate) fn is_right(&self, member: u64) -> bool {
         let (now, known) = (self.now(), self.known.lock());
         let said = known.others.get(&member).and_then(|(_, said)| said.as_ref());
-        said.is_some_and(|said| said.at_full_pace().0.abs_diff(now.0) <= us(TOLERANCE))
+        said.is_some_and(|said| said.extrapolated().0.abs_diff(now.0) <= us(TOLERANCE))
     }
 
     /// How far this node's clock is ahead of the others', in seconds, where it is wrong; less than zero where it is behind.
@@ -113,15 +137,26 @@ impl AgreedClock {
     }
 }
 
-fn corrected(own: Stamp, verdict: Verdict) -> Stamp {
-    Stamp(own.0.saturating_add_signed(verdict.correction_us))
+fn corrected(own: ClockTime, verdict: Verdict) -> ClockTime {
+    ClockTime(own.0.saturating_add_signed(verdict.correction_us))
 }
 
 impl Clock for AgreedClock {
-    fn now(&self) -> Stamp {
+    fn now(&self) -> ClockTime {
         let known = self.known.lock();
-        let (now, expected) = (corrected(self.own.now(), known.verdict), known.since.at_full_pace());
+        let (now, expected) = (corrected(self.own.now(), known.verdict), known.since.extrapolated());
         if now.0.abs_diff(expected.0) <= us(TOLERANCE) { now } else { expected }
+    }
+
+    fn log_time(&self, state: &State) -> Stamp {
+        self.paced(state).max(self.now().as_stamp())
+    }
+
+    fn retention_time(&self) -> ClockTime {
+        let mut jumps = self.jumps.lock();
+        let at = Instant::now();
+        let elapsed = at.duration_since(std::mem::replace(&mut jumps.1, at));
+        jumps.0.observe(self.now(), us(elapsed))
     }
 }
 
@@ -158,8 +193,8 @@ mod tests {
     struct Machine(AtomicI64);
 
     impl Clock for Machine {
-        fn now(&self) -> Stamp {
-            Stamp(1_790_000_000_000_000_u64.saturating_add_signed(self.0.load(Ordering::Relaxed)))
+        fn now(&self) -> ClockTime {
+            ClockTime(1_790_000_000_000_000_u64.saturating_add_signed(self.0.load(Ordering::Relaxed)))
         }
     }
 
@@ -196,7 +231,7 @@ mod tests {
         }
         clock.compare(1, &[1, 2, 3]);
         // Node 3 is gone, and node 2 an hour behind.
-        clock.note(2, Some(Stamp(begin.0.saturating_add_signed(-HOUR))));
+        clock.note(2, Some(ClockTime(begin.0.saturating_add_signed(-HOUR))));
         clock.compare(1, &[1, 2]);
         assert_eq!((clock.now(), clock.wrong_by()), (begin, None));
         assert!(!clock.is_right(2));

@@ -1,10 +1,27 @@
-//! Time that goes on from a stamp, whatever clocks say.
+//! Time that continues from a known value by the monotonic clock.
 
-use super::Clock;
-use node_domain::ids::Stamp;
+use node_domain::ids::{ClockTime, Stamp};
 use tokio::time::Instant;
 
-/// A stamp, and when it was that time.
+/// What a clock said, and when.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reading {
+    time: ClockTime,
+    at: Instant,
+}
+
+impl Reading {
+    pub(super) fn new(time: ClockTime) -> Reading {
+        Reading { time, at: Instant::now() }
+    }
+
+    /// What that clock says now, unless it has jumped.
+    pub(super) fn extrapolated(&self) -> ClockTime {
+        ClockTime(self.time.0.saturating_add(elapsed_us(self.at)))
+    }
+}
+
+/// Log time between records. It advances at three quarters of normal speed: tokens still expire, and a clock that is behind catches up.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
     stamp: Stamp,
@@ -16,24 +33,19 @@ impl Pace {
         Pace { stamp, at: Instant::now() }
     }
 
-    pub(crate) fn at_full_pace(&self) -> Stamp {
-        Stamp(self.stamp.0.saturating_add(self.elapsed_us()))
-    }
-
-    /// The time of the log's next record. Where the log is ahead of the clock, because the clock was wrong once, its time goes on at three
-    /// quarters of the pace until the clock has caught up: it never stands still, so that tokens end, and never goes back.
-    pub(crate) fn next(&mut self, clock: &dyn Clock) -> Stamp {
-        let (now, going_on) = (clock.now(), Stamp(self.stamp.0.saturating_add(self.elapsed_us() / 4 * 3)));
-        if now < going_on {
-            return going_on;
+    /// The current log time, which is at least `floor`. It never goes back.
+    pub(crate) fn at_least(&mut self, floor: Stamp) -> Stamp {
+        let continued = Stamp(self.stamp.0.saturating_add(elapsed_us(self.at) / 4 * 3));
+        if floor < continued {
+            return continued;
         }
-        *self = Pace::new(now);
-        now
+        *self = Pace::new(floor);
+        floor
     }
+}
 
-    fn elapsed_us(&self) -> u64 {
-        u64::try_from(self.at.elapsed().as_micros()).unwrap_or(u64::MAX)
-    }
+fn elapsed_us(since: Instant) -> u64 {
+    u64::try_from(since.elapsed().as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -41,22 +53,14 @@ mod tests {
     use super::*;
     use std::time::Duration;
 
-    struct Fixed(Stamp);
-
-    impl Clock for Fixed {
-        fn now(&self) -> Stamp {
-            self.0
-        }
-    }
-
     #[tokio::test(start_paused = true)]
     async fn the_logs_time_goes_on_while_the_clock_is_behind_it() {
-        let (mut pace, clock) = (Pace::new(Stamp(7_200_000_000)), Fixed(Stamp(5)));
+        let (mut pace, clock) = (Pace::new(Stamp(7_200_000_000)), Stamp(5));
         tokio::time::advance(Duration::from_secs(8)).await;
-        assert_eq!(pace.next(&clock), Stamp(7_206_000_000));
+        assert_eq!(pace.at_least(clock), Stamp(7_206_000_000));
         tokio::time::advance(Duration::from_secs(8)).await;
-        assert_eq!(pace.next(&clock), Stamp(7_212_000_000));
-        assert_eq!(pace.next(&Fixed(Stamp(9_000_000_000))), Stamp(9_000_000_000), "the clock has caught up");
-        assert_eq!(pace.next(&clock), Stamp(9_000_000_000));
+        assert_eq!(pace.at_least(clock), Stamp(7_212_000_000));
+        assert_eq!(pace.at_least(Stamp(9_000_000_000)), Stamp(9_000_000_000), "the clock has caught up");
+        assert_eq!(pace.at_least(clock), Stamp(9_000_000_000));
     }
 }

@@ -6,14 +6,14 @@
 
 mod rebase;
 
-use crate::clock::Pace;
 use crate::clock::agreed::AgreedClock;
+use crate::clock::{Clock, Pace};
 use crate::engine::Published;
 use crate::engine::crowd::Crowd;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesOrdered;
-use node_domain::ids::Revision;
+use node_domain::ids::{Revision, Times};
 use node_domain::{Answer, Ask, Batch, Command, Decision, Head, Rejection};
 use proto_record::codec::{self, Kind};
 use raft::transport::{AwaitedCommit, AwaitedCommits, Interest};
@@ -269,7 +269,7 @@ impl Proposer {
         match self.replica.read_barrier().await {
             Ok(_) => {
                 let state = self.published.view().state.clone();
-                self.pace = Pace::new(state.stamp());
+                self.pace = Pace::new(self.clock.paced(&state));
                 self.head = Some(Head::new(state));
                 self.awaited.know(None);
             }
@@ -296,7 +296,9 @@ impl Proposer {
                 self.gathering.based_on = self.published.view().state.revision();
             }
         }
-        match head.decide(self.pace.next(&*self.clock), ask, command) {
+        let (retention, clock) = (self.clock.retention_time(), self.clock.now());
+        let times = Times { log: self.pace.at_least(clock.as_stamp()), clock, retention };
+        match head.decide_at(times, ask, command) {
             Ok((decision, answer)) => {
                 // The caller is told the record of the request itself. Its batch is applied as a whole, so waiting for it is enough.
                 let index = head.revision().0 - decision.trailing_records();

@@ -18,7 +18,7 @@ use crate::engine::values::{ValueKey, Values};
 use crate::engine::{Published, Sealing};
 use crate::fault;
 use crate::level::snapshot_format;
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use node_domain::sealed::Payload;
 use node_domain::state::{Environment, EnvironmentAbout, Piece};
 use parking_lot::Mutex;
@@ -114,7 +114,7 @@ impl Snapshots {
     }
 
     /// What this node's clock says.
-    pub fn now(&self) -> Stamp {
+    pub fn now(&self) -> ClockTime {
         self.clock.now()
     }
 

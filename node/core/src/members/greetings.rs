@@ -7,7 +7,7 @@ use crate::clock::agreed::AgreedClock;
 use crate::config::Config;
 use crate::engine::Published;
 use futures::future::join_all;
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use proto::peer::v1 as peer;
 use proto::peer::v1::greetings_client::GreetingsClient;
 use proto::peer::v1::greetings_server::{self, GreetingsServer};
@@ -144,7 +144,7 @@ impl Greetings {
                 self.places.heard(member.id);
                 let peer::GreetResponse { now_us, moved } = answer.into_inner();
                 let under_way = u64::try_from(asked.elapsed().as_micros() / 2).unwrap_or(0);
-                self.clock.note(member.id, Some(Stamp(now_us.saturating_add(under_way))));
+                self.clock.note(member.id, Some(ClockTime(now_us.saturating_add(under_way))));
                 if self.follows_places() {
                     let (own, others): (Vec<_>, Vec<_>) = moved.into_iter().partition(|place| place.node_id == self.replica.id());
                     others.into_iter().for_each(|place| self.places.hint(place.node_id, place.peer_address));

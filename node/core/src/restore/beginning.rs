@@ -303,7 +303,7 @@ fn header(beginning: &Beginning<'_>, state: &State, standing: &Standing) -> Snap
 
 /// The first record, the root token, the role, what is carried over or `gone`, and an alert. A test copy loses its sinks and streams.
 fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey>) -> io::Result<Batch> {
-    let stamp = beginning.ambient.clock.now().max(node_domain::ids::Stamp(state.stamp().0 + 1));
+    let stamp = beginning.ambient.clock.now().as_stamp().max(node_domain::ids::Stamp(state.stamp().0 + 1));
     let founder = || PrincipalName::parse(node_domain::decide::FOUNDER).map_err(|error| io::Error::other(error.to_string()));
     let mut events = vec![Event::Recovery(beginning.event.clone())];
     if let Some(hash) = beginning.root_token {

@@ -115,21 +115,23 @@ pub(super) fn operator() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_domain::ids::Stamp;
+    use node_domain::ids::ClockTime;
     use std::sync::Arc;
 
-    struct At(Stamp);
+    struct At(ClockTime);
 
     impl crate::clock::Clock for At {
-        fn now(&self) -> Stamp {
+        fn now(&self) -> ClockTime {
             self.0
         }
     }
 
     #[test]
     fn a_restore_starts_a_timeline_that_nothing_in_the_set_is_of() {
-        let at =
-            |days: u64| Ambient { clock: Arc::new(At(Stamp((EPOCHS_SINCE_MS + days * 86_400_000) * 1000))), ..Ambient::real() };
+        let at = |days: u64| Ambient {
+            clock: Arc::new(At(ClockTime((EPOCHS_SINCE_MS + days * 86_400_000) * 1000))),
+            ..Ambient::real()
+        };
         let today = at(2500);
         let started: Vec<u32> = (0..8).map(|_| epoch_after(2, &today)).collect();
         assert!(started.iter().all(|epoch| *epoch > 2), "{started:?}");

@@ -43,7 +43,7 @@ use crate::command::{Command, Upkeep};
 use crate::event::Event;
 use crate::guard::GuardAnswer;
 use crate::identity::{IdentityAnswer, IdentityCommand, LoginCommand};
-use crate::ids::{EnvironmentName, RequestId, Revision, SecretPath, Stamp, TokenHash};
+use crate::ids::{ClockTime, EnvironmentName, RequestId, Revision, SecretPath, Stamp, Times, TokenHash};
 use crate::keys::KeysAnswer;
 use crate::limits;
 use crate::operation::Operation;
@@ -65,6 +65,10 @@ const TOKEN_COUNTED: u32 = 2;
 pub struct Context {
     /// The leader's stamp for the first record.
     pub stamp: Stamp,
+    /// The members' clock, for dates that other systems write or read.
+    pub clock: ClockTime,
+    /// The clock without recent forward jumps, for deletions by age.
+    pub retention: ClockTime,
     /// Keyed hash of the token shown.
     pub credential: Option<TokenHash>,
     /// Where the request came from, where that is known.
@@ -79,6 +83,17 @@ pub struct Context {
 }
 
 impl Context {
+    /// A request of which only the time is known, while the clock agrees with the log.
+    #[must_use]
+    pub fn at(stamp: Stamp) -> Context {
+        let Times { clock, retention, .. } = Times::at(stamp);
+        Context { stamp, clock, retention, credential: None, address: None, request: [0; 16], fingerprint: 0, vault: None }
+    }
+
+    pub(crate) fn times(&self) -> Times {
+        Times { log: self.stamp, clock: self.clock, retention: self.retention }
+    }
+
     /// Moves what a command says about its request into the context.
     pub(crate) fn of(self, command: Command) -> (Context, Command) {
         match command {
@@ -317,7 +332,8 @@ pub(crate) type Decided = Result<(Vec<Event>, Answer), Rejection>;
 impl Desk<'_> {
     /// Who asks, from where, when.
     pub(crate) fn asking(&self) -> Asking<'_> {
-        Asking { token: self.token, address: self.context.address, now: self.context.stamp, vault: self.context.vault.as_deref() }
+        let Context { address, stamp: now, clock, .. } = *self.context;
+        Asking { token: self.token, address, now, clock, vault: self.context.vault.as_deref() }
     }
 
     /// The caller's request to the Vault API, if their Vault policies allow it.

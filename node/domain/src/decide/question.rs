@@ -1,7 +1,7 @@
 //! Questions about rights: would a request be allowed? Nothing is done.
 
 use super::{Context, Desk};
-use crate::ids::{PolicyName, PrincipalName, RoleName, Stamp};
+use crate::ids::{ClockTime, PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::acl::AclRequest;
 use crate::policy::{Asking, Explanation, Question, Whom};
@@ -16,7 +16,7 @@ impl Question {
     /// # Errors
     /// When there is nobody to ask it about.
     pub fn answer(&self, state: &State, own: &Token) -> Result<Vec<(Token, Explanation)>, Rejection> {
-        self.answer_during(state, own, None)
+        self.answer_during(state, own, None, state.stamp().as_clock_time())
     }
 
     /// As `answer`. A question about the caller is answered for the request to the Vault API that it is part of.
@@ -28,6 +28,7 @@ impl Question {
         state: &State,
         own: &Token,
         request: Option<&AclRequest>,
+        clock: ClockTime,
     ) -> Result<Vec<(Token, Explanation)>, Rejection> {
         let vault = request.filter(|_| self.whom == Whom::Oneself);
         let now = self.at.unwrap_or(state.stamp());
@@ -37,7 +38,8 @@ impl Question {
             if let Some(age_ms) = self.token_age_ms {
                 token.created = Stamp(now.0.saturating_sub(age_ms.saturating_mul(1000)));
             }
-            let asking = Asking { token: &token, address: self.address, now, vault };
+            let asking =
+                Asking { token: &token, address: self.address, now, clock: self.at.map_or(clock, Stamp::as_clock_time), vault };
             let explanation = state.explain(&asking, self.capability, self.environment.as_ref(), &self.subject);
             (token, explanation)
         };
@@ -68,8 +70,7 @@ impl State {
     /// this token or by another way that is open to him.
     #[must_use]
     pub fn could_change(&self, token: &Arc<Token>, policy: &PolicyName) -> bool {
-        let context =
-            Context { stamp: self.stamp(), credential: None, address: None, request: [0; 16], fingerprint: 0, vault: None };
+        let context = Context::at(self.stamp());
         Desk { state: self, context: &context, token }.check_changeable(policy).is_ok()
     }
 

@@ -2,7 +2,7 @@
 
 use super::CertRole;
 use crate::glob;
-use crate::ids::{IdentityName, Stamp, TokenHash};
+use crate::ids::{ClockTime, IdentityName, TokenHash};
 use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
@@ -128,7 +128,7 @@ pub struct CertificateLogin {
     /// SHA-256 of it.
     pub fingerprint: [u8; 32],
     /// When it ends.
-    pub not_after: Stamp,
+    pub not_after: ClockTime,
     /// Keyed hash of the token's text that the door drew.
     pub token: TokenHash,
 }

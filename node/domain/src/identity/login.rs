@@ -1,7 +1,7 @@
 //! What can be asked without a token, and what a node has verified of it.
 
 use super::{Acceptance, BeginRun, CertificateLogin, FailedBy, ProviderLogin, pipeline_path};
-use crate::ids::{EnvironmentName, IdentityName, Stamp, TokenHash};
+use crate::ids::{ClockTime, EnvironmentName, IdentityName, TokenHash};
 use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::token::Login;
@@ -110,7 +110,7 @@ pub struct JwtLogin {
     /// Its `jti`, or empty.
     pub id: String,
     /// Its `exp`.
-    pub expires: Stamp,
+    pub expires: ClockTime,
     /// Keyed hash of the token's text that the door drew.
     pub token: TokenHash,
 }

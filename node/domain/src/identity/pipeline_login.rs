@@ -1,6 +1,6 @@
 //! What a node has verified of a CI job that asks for a run of a pipeline.
 
-use crate::ids::{IdentityName, Stamp, TokenHash};
+use crate::ids::{ClockTime, IdentityName, TokenHash};
 use serde::{Deserialize, Serialize};
 
 /// The system path of a pipeline is this and its name.
@@ -18,7 +18,7 @@ pub struct IdentityToken {
     /// A hash of its signed part.
     pub digest: [u8; 16],
     /// From then on it is refused anyway.
-    pub expires: Stamp,
+    pub expires: ClockTime,
 }
 
 /// A job asks for a run. It has no token: the node that received the request has checked its identity token.

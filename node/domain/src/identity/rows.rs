@@ -1,7 +1,7 @@
 //! What the state knows of identities, row by row.
 
 use super::{Grants, NameGlob};
-use crate::ids::{Accessor, BadName, EnvironmentName, IdentityName, PrincipalName, Stamp, TokenHash};
+use crate::ids::{Accessor, BadName, ClockTime, EnvironmentName, IdentityName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
 use bytes::Bytes;
 use ipnet::IpNet;
@@ -74,6 +74,9 @@ pub struct Totp {
     pub recovery: Vec<[u8; 32]>,
 }
 
+/// Five minutes. After a smaller correction of the clocks, a user waits for a later code.
+const TOTP_STEPS_AHEAD_MAX: u64 = 10;
+
 impl Totp {
     /// A second factor that was never used.
     #[must_use]
@@ -84,9 +87,11 @@ impl Totp {
 
     /// The one of the steps that a code fits which counts at `now`: in the window, and later than every step before it.
     #[must_use]
-    pub fn accepted(&self, steps: &[u64], now: Stamp) -> Option<u64> {
+    pub fn accepted(&self, steps: &[u64], now: ClockTime) -> Option<u64> {
         let current = now.0 / limits::TOTP_STEP_US;
-        let counts = |step: &&u64| step.abs_diff(current) <= limits::TOTP_WINDOW && **step > self.last_step;
+        // A step that was accepted while the clocks were far ahead must not lock the user out until then.
+        let last_step = if self.last_step > current + TOTP_STEPS_AHEAD_MAX { 0 } else { self.last_step };
+        let counts = |step: &&u64| step.abs_diff(current) <= limits::TOTP_WINDOW && **step > last_step;
         steps.iter().find(counts).copied()
     }
 }

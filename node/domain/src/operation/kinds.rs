@@ -48,7 +48,7 @@ pub const PEOPLE_LEVEL: u32 = 12;
 pub const ISSUING_LEVEL: u32 = PEOPLE_LEVEL;
 /// From this feature level on, environments can be deleted, and a new TTL never applies to existing versions.
 pub const LIFECYCLE_LEVEL: u32 = 13;
-/// From this feature level on, the state keeps exposures, log time can be corrected, and backup locations have an owner.
+/// From this feature level on, the state keeps exposures, and backup locations have an owner.
 pub const MAINTENANCE_LEVEL: u32 = 14;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations

@@ -1,6 +1,6 @@
 //! When a rule counts: the circumstances of a request.
 
-use crate::ids::Stamp;
+use crate::ids::{ClockTime, Stamp};
 use crate::limits;
 use crate::rejection::Rejection;
 use core::net::IpAddr;
@@ -33,6 +33,8 @@ pub struct Circumstances {
     pub address: Option<IpAddr>,
     /// The leader's stamp.
     pub now: Stamp,
+    /// The time of day, for rules that apply during certain hours.
+    pub clock: ClockTime,
     /// Whether the holder of the token showed a second factor.
     pub mfa: bool,
     /// When the token was made.
@@ -47,7 +49,7 @@ pub enum Unmet {
     /// The address is not known: an allowing rule does not count.
     AddressUnknown,
     /// The time is outside the hours of the rule.
-    Hours(Hours, Stamp),
+    Hours(Hours, ClockTime),
     /// No second factor was shown.
     Mfa,
     /// The token is so old, and may be so old.
@@ -81,8 +83,8 @@ impl Conditions {
                 _ => {}
             }
         }
-        if let Some(hours) = self.hours.filter(|hours| !hours.hold_at(at.now)) {
-            return Some(Unmet::Hours(hours, at.now));
+        if let Some(hours) = self.hours.filter(|hours| !hours.hold_at(at.clock)) {
+            return Some(Unmet::Hours(hours, at.clock));
         }
         if self.mfa && !at.mfa {
             return Some(Unmet::Mfa);
@@ -150,15 +152,15 @@ impl fmt::Display for Unmet {
     }
 }
 
-/// Day and time of a stamp, as hours are written.
-fn clock(stamp: Stamp) -> String {
-    let (day, minute) = day_and_minute(stamp);
+/// Day and time, as hours are written.
+fn clock(time: ClockTime) -> String {
+    let (day, minute) = day_and_minute(time);
     format!("{} {:02}:{:02}", DAYS[day], minute / 60, minute % 60)
 }
 
 /// Day of the week, Monday first, and minute of the day, UTC.
-fn day_and_minute(stamp: Stamp) -> (usize, u16) {
-    let minutes = stamp.0 / 60_000_000;
+fn day_and_minute(time: ClockTime) -> (usize, u16) {
+    let minutes = time.0 / 60_000_000;
     // 1 January 1970 was a Thursday.
     let day = (minutes / u64::from(MINUTES_A_DAY) + 3) % 7;
     let minute = minutes % u64::from(MINUTES_A_DAY);
@@ -202,10 +204,10 @@ impl Hours {
         if fits { Ok(()) } else { Err(Rejection::invalid("hours need at least one day, and times from 00:00 to 24:00")) }
     }
 
-    /// Whether the window is open at this stamp. A window past midnight belongs to the day on which it starts.
+    /// Whether the window is open at this time. A window past midnight belongs to the day on which it starts.
     #[must_use]
-    pub fn hold_at(self, stamp: Stamp) -> bool {
-        let (day, minute) = day_and_minute(stamp);
+    pub fn hold_at(self, time: ClockTime) -> bool {
+        let (day, minute) = day_and_minute(time);
         let starts_on = |day: usize| self.days & (1 << day) != 0;
         if self.from_minute < self.to_minute {
             return starts_on(day) && (self.from_minute..self.to_minute).contains(&minute);

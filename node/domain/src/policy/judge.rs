@@ -3,7 +3,7 @@
 use super::acl::AclRequest;
 use super::condition::Circumstances;
 use super::rule::{Policy, Rule};
-use crate::ids::{EnvironmentName, Stamp};
+use crate::ids::{ClockTime, EnvironmentName, Stamp};
 use crate::token::Token;
 use core::net::IpAddr;
 use std::sync::Arc;
@@ -17,15 +17,29 @@ pub struct Asking<'a> {
     pub address: Option<IpAddr>,
     /// The leader's stamp.
     pub now: Stamp,
+    /// The time of day, for rules that apply during certain hours.
+    pub clock: ClockTime,
     /// The request to the Vault API that this is part of.
     pub vault: Option<&'a AclRequest>,
 }
 
-impl Asking<'_> {
+impl<'a> Asking<'a> {
+    /// A native request from an unknown address, while the clock agrees with the log.
+    #[must_use]
+    pub fn at(token: &'a Token, now: Stamp) -> Asking<'a> {
+        Asking { token, address: None, now, clock: now.as_clock_time(), vault: None }
+    }
+
     /// What conditions are judged on.
     #[must_use]
     pub fn circumstances(&self) -> Circumstances {
-        Circumstances { address: self.address, now: self.now, mfa: self.token.mfa, token_created: self.token.created }
+        Circumstances {
+            address: self.address,
+            now: self.now,
+            clock: self.clock,
+            mfa: self.token.mfa,
+            token_created: self.token.created,
+        }
     }
 
     /// Whether the terms of the token let it act there at all. A token that is bound to environments has no business in the

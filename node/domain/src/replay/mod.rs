@@ -99,7 +99,7 @@ impl Replay {
         let denied_then = matches!(record.event, Event::Refused { rejection, .. } if rejection.is_denial());
         let (now, proposed) = (&self.now, &self.proposed);
         let judge = |token: &Token| {
-            let asking = Asking { token, address: record.address, now: record.stamp, vault: None };
+            let asking = Asking { address: record.address, ..Asking::at(token, record.stamp) };
             let held = |state: &State| rights.iter().all(|right| right.is_held(state, &asking));
             (held(now), held(proposed))
         };

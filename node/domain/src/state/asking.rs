@@ -101,7 +101,7 @@ impl State {
         environment: Option<&EnvironmentName>,
         subject: &str,
     ) -> bool {
-        let asking = Asking { token, address: None, now: self.stamp, vault: None };
+        let asking = Asking::at(token, self.stamp);
         self.judge_assuming(&asking, (capability, environment, subject), |deny, conditions| !deny || conditions.is_empty())
             .is_allowed()
     }

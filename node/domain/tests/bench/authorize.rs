@@ -38,7 +38,7 @@ fn main() -> std::io::Result<()> {
 fn measure(state: &State, token: &Token, count: usize) -> (f64, f64, f64) {
     let production = EnvironmentName::parse("production").expect("it is a name");
     let address = Some("10.1.2.3".parse().expect("it is an address"));
-    let asking = Asking { token, address, now: Stamp(1_795_000_000_000_000), vault: None };
+    let asking = Asking { address, ..Asking::at(token, Stamp(1_795_000_000_000_000)) };
     // Paths of all teams, half of them nobody's.
     let paths: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/db/password", at % (2 * POLICIES), at % 7)).collect();
     let prefixes: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/", at % (2 * POLICIES), at % 7)).collect();

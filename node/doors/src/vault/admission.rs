@@ -25,7 +25,8 @@ impl Vault {
         // A snapshot is not parsed.
         if check(&SMALL, &sent).is_err() && !parts.uri.path().starts_with("/v1/sys/storage/raft/snapshot") {
             let head = Request::from_parts(parts.clone(), Body::empty());
-            let mut call = Call::read(&self.inside, head, self.door.authn.clock.now()).await?;
+            let times = self.door.authn.clock.times(&self.door.view().state);
+            let mut call = Call::read(&self.inside, head, times).await?;
             let checked = match self.find_namespace(&mut call) {
                 Ok(()) => {
                     self.assume_acl(&mut call);

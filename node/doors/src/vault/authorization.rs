@@ -339,7 +339,7 @@ impl Vault {
 impl Call {
     /// Who asks, for the decisions that this node makes ahead of the leader.
     pub(super) fn asking<'a>(&'a self, token: &'a Token, now: Stamp) -> Asking<'a> {
-        Asking { token, address: self.introduction().1, now, vault: self.acl().map(|request| &**request) }
+        Asking { token, address: self.introduction().1, now, clock: self.clock, vault: self.acl().map(|request| &**request) }
     }
 
     /// A request of the same caller in the same namespace, for another path.

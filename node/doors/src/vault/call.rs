@@ -9,7 +9,7 @@ use axum::body::Bytes;
 use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode};
-use node_domain::ids::{Stamp, TokenHash};
+use node_domain::ids::{ClockTime, Stamp, Times, TokenHash};
 use node_domain::policy::acl::AclRequest;
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
@@ -58,8 +58,10 @@ pub(super) struct Call {
     pub(super) wrap_ms: Option<u64>,
     /// The token that was shown, as text.
     pub(super) token: Zeroizing<String>,
-    /// When it came in; 0 where the node has no clock yet.
+    /// When it came in, in log time.
     pub(super) now: Stamp,
+    /// The same moment on the clock.
+    pub(super) clock: ClockTime,
     pub(super) query: BTreeMap<String, String>,
     /// Which fields were used. `None` for stored settings that are read like a request.
     pub(super) usage: Option<Arc<FieldUsage>>,
@@ -67,7 +69,7 @@ pub(super) struct Call {
 }
 
 impl Call {
-    pub(super) async fn read(inside: &Inside, request: Request, now: Stamp) -> Result<Call, Refusal> {
+    pub(super) async fn read(inside: &Inside, request: Request, times: Times) -> Result<Call, Refusal> {
         let (parts, sent) = request.into_parts();
         let raw = parts.uri.path().strip_prefix("/v1/").unwrap_or_default();
         let path = percent_decode_str(raw).decode_utf8().map_err(|_| Refusal::bad("the path is not UTF-8"))?.into_owned();
@@ -104,7 +106,8 @@ impl Call {
             is_merge_patch: is_sent_as("application/merge-patch+json"),
             wrap_ms: single_header(&parts.headers, "x-vault-wrap-ttl")?.map(wrap_ms).transpose()?.flatten(),
             token: Zeroizing::new(token.unwrap_or_default().to_owned()),
-            now,
+            now: times.log,
+            clock: times.clock,
             query,
             usage: None,
             asker: inside.asked_by(&parts),
@@ -148,6 +151,7 @@ impl Call {
             wrap_ms: self.wrap_ms,
             token: self.token.clone(),
             now: self.now,
+            clock: self.clock,
             query: BTreeMap::new(),
             usage: None,
             asker: self.asker.clone(),
@@ -344,7 +348,7 @@ impl Call {
     /// A request to write this.
     pub(super) async fn writing(body: Value) -> Call {
         let request = Request::post("/v1/any/path").body(body.to_string().into()).unwrap();
-        Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await.unwrap()
+        Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await.unwrap()
     }
 }
 
@@ -374,7 +378,8 @@ mod tests {
         for (query, verb) in [("list=true", Verb::List), ("list=True", Verb::List), ("list=false", Verb::Read), ("", Verb::Read)]
         {
             let request = Request::get(format!("/v1/secret/app?{query}")).body(axum::body::Body::empty()).unwrap();
-            let call = Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await.unwrap();
+            let call =
+                Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await.unwrap();
             assert!(call.verb == verb, "{query}");
         }
     }
@@ -390,7 +395,7 @@ mod tests {
         ] {
             let request = Request::builder().method(method).uri(format!("/v1/secret/app?{query}"));
             let request = request.body(axum::body::Body::empty()).unwrap();
-            let call = Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await;
+            let call = Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await;
             assert_eq!(call.ok().map(|call| (call.verb, call.is_scan)), meant, "{method} {query}");
         }
     }

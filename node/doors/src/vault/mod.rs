@@ -52,7 +52,7 @@ use mounts::{DATABASE, Mount, PKI, SSH};
 use node_core::clock::Clock;
 use node_core::status::Code;
 use node_domain::Command;
-use node_domain::ids::{EnvironmentName, PolicyName};
+use node_domain::ids::{EnvironmentName, PolicyName, Times};
 use node_domain::operation::{CUBBYHOLE_LEVEL, ENTITIES_LEVEL, Operation};
 use node_domain::policy::{Capability, Verdict};
 use node_services::api::convert;
@@ -125,7 +125,7 @@ pub fn sealed(inside: Inside, clock: Arc<dyn Clock>) -> Router {
 }
 
 async fn answer_sealed(State((inside, clock)): State<(Inside, Arc<dyn Clock>)>, request: Request) -> Result<Answer, Refusal> {
-    let mut call = Call::read(&inside, request, clock.now()).await?;
+    let mut call = Call::read(&inside, request, Times::at(clock.now().as_stamp())).await?;
     call.track_fields();
     let answer = sys::seal::of_sealed(&call).await?;
     let warnings = fields::warnings(&call, &answer);
@@ -140,7 +140,8 @@ impl Vault {
     async fn answer(self: Arc<Self>, request: Request) -> Result<Answer, Refusal> {
         self.founded().await;
         let request = self.admit(request).boxed().await?;
-        let mut call = Call::read(&self.inside, request, self.door.authn.clock.now()).await?;
+        let times = self.door.authn.clock.times(&self.door.view().state);
+        let mut call = Call::read(&self.inside, request, times).await?;
         if let Err(refusal) = self.find_namespace(&mut call) {
             // Strangers do not learn which environments there are.
             return Err(self.on_record(&call, refusal).await);

@@ -5,7 +5,7 @@ use crate::api::{convert, people, policy_rules, simulation, warnings};
 use crate::request::{Call, Reply, ServiceContext, served};
 use crate::vault_policy;
 use node_core::status::Refused;
-use node_domain::ids::{Accessor, EnvironmentName, PolicyName, RoleName, Stamp};
+use node_domain::ids::{Accessor, ClockTime, EnvironmentName, PolicyName, RoleName, Stamp};
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::policy::{Capability, Explanation, Policy, Question, Whom};
 use node_domain::replay::Replay;
@@ -94,15 +94,15 @@ impl PoliciesService {
         let done = self.0.submit(&caller, &message, command).await?;
         let question = parsed?;
         let own = caller.token(&done.view)?.clone();
-        let (view, request) = (done.view.clone(), caller.vault.clone());
+        let (view, request, clock) = (done.view.clone(), caller.vault.clone(), self.0.authn.clock.now());
         let logins = match message.principal.as_str() {
             "" => None,
             name => Some(people::logins(&self.0, &caller, &done.view.state, name, Reach::Disk).await?),
         };
         // Looking for the tokens of a principal looks at all of them.
         let answer = move || match logins {
-            Some(logins) => answer_for_each(&view.state, &question, &own, logins, &message.principal),
-            None => question.answer_during(&view.state, &own, request.as_deref()),
+            Some(logins) => answer_for_each(&view.state, &question, &own, logins, &message.principal, clock),
+            None => question.answer_during(&view.state, &own, request.as_deref(), clock),
         };
         let answered = tokio::task::spawn_blocking(answer).await;
         let answers = answered.map_err(|error| Refused::fault("test a policy", &error))??;
@@ -135,9 +135,12 @@ fn answer_for_each(
     own: &Token,
     logins: people::Logins,
     name: &str,
+    clock: ClockTime,
 ) -> Result<Vec<(Token, Explanation)>, Rejection> {
     // The only error is that a login has no active token.
-    let of_login = |login| Question { whom: Whom::Principal(login), ..question.clone() }.answer(state, own).unwrap_or_default();
+    let of_login = |login| {
+        Question { whom: Whom::Principal(login), ..question.clone() }.answer_during(state, own, None, clock).unwrap_or_default()
+    };
     let answers: Vec<_> = logins.into_iter().flat_map(of_login).collect();
     if answers.is_empty() { Err(Rejection::not_found("active token of", name)) } else { Ok(answers) }
 }

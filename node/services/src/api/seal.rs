@@ -195,9 +195,10 @@ impl SealService {
     /// Nobody can record it: whoever may seal this node, as far as it knows, does so all the same, and it is noted for the journal.
     async fn note_alone(&self, door: &ServiceContext, caller: &Caller, lost: &Refused) -> Result<(), Refused> {
         let view = door.view();
-        let now = view.state.stamp().max(door.authn.clock.now());
+        let now = door.authn.clock.log_time(&view.state);
         let token = view.state.authenticate(caller.ask.credential.as_ref(), caller.ask.address, now)?;
-        let asking = Asking { token, address: caller.ask.address, now, vault: caller.vault.as_deref() };
+        let asking =
+            Asking { token, address: caller.ask.address, now, clock: door.authn.clock.now(), vault: caller.vault.as_deref() };
         view.state.authorize(&asking, Capability::Keys, None, format!("node-{}", door.node_id))?;
         tracing::warn!(accessor = %token.accessor, why = %lost, "this node was sealed without an audit record: the record will be written when it is unsealed");
         let alone = SealedAlone::new(token.accessor, now);

@@ -136,7 +136,9 @@ impl SnapshotsService {
     async fn prune(&self, call: Call<v1::PruneSnapshotsRequest>) -> Reply<v1::PruneSnapshotsResponse> {
         let (caller, message) = self.door.receive(call, Operation::SnapshotPrune);
         self.permit(&caller, &message, self.saving.place().unwrap_or_default()).await?;
-        let now_ms = self.door.view().state.stamp().as_ms();
+        let times = self.door.authn.clock.times(&self.door.view().state);
+        // Without an age, only the number of snapshots decides.
+        let now_ms = if message.older_than_ms == 0 { times.log.as_ms() } else { times.retention.as_ms() };
         let keep = Keep { fulls: message.keep as usize, since_ms: now_ms.saturating_sub(message.older_than_ms) };
         let (pruned, restorable) = self.saving.prune(keep, message.dry_run).await.map_err(refused)?;
         let place = self.saving.place_name().await.map_err(refused)?;

@@ -143,13 +143,15 @@ impl Watch {
         let view = self.door.view();
         let asking = self.caller.asking(&view, self.caller.token(&view).ok()?);
         // Conditions also lapse while no request advances the time of the log.
-        view.state.read_access(&Asking { now: asking.now.max(self.door.authn.clock.now()), ..asking }, &self.environment)
+        let times = self.door.authn.clock.times(&view.state);
+        view.state.read_access(&Asking { now: times.log, clock: times.clock, ..asking }, &self.environment)
     }
 
     /// The announcements and cancellations of maintenance that are not in `announced` yet. A watcher whose access has ended gets none.
     fn new_maintenance(&self, announced: &mut BTreeSet<(u64, bool)>) -> Vec<v1::PlannedMaintenance> {
         let view = self.door.view();
-        let current = || view.state.areas().posture.windows().filter(|window| window.ends > view.state.stamp());
+        let now = self.door.authn.clock.now();
+        let current = || view.state.areas().posture.windows().filter(|window| window.ends.as_clock_time() > now);
         let before = std::mem::replace(announced, current().map(|window| (window.id, window.is_cancelled)).collect());
         let new = current().filter(|window| !before.contains(&(window.id, window.is_cancelled)) && self.sight(&view).is_ok());
         new.map(convert::show_maintenance).collect()

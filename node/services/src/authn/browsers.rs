@@ -14,7 +14,7 @@ use super::key_sets::check_named;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use node_domain::identity::FailedBy;
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use std::iter;
@@ -89,7 +89,7 @@ impl Begun {
     }
 
     /// The login of this state, if a node has written it a while ago.
-    pub fn read(state: &str, now: Stamp, hash: Hash<'_>) -> Option<Begun> {
+    pub fn read(state: &str, now: ClockTime, hash: Hash<'_>) -> Option<Begun> {
         let (text, code) = state.split_once('.')?;
         let code: [u8; 32] = URL_SAFE_NO_PAD.decode(code).ok()?.try_into().ok()?;
         if !same(&code, &signature(text, hash)) {
@@ -207,7 +207,7 @@ mod tests {
 
     #[test]
     fn a_login_that_began_at_one_node_is_known_at_all_for_a_while_and_nobody_writes_one() {
-        let (own, at) = (begun(), |seconds: u64| Stamp(seconds * 1_000_000));
+        let (own, at) = (begun(), |seconds: u64| ClockTime(seconds * 1_000_000));
         let state = own.state(&hash);
         assert_eq!(Begun::read(&state, at(1_599), &hash), Some(own.clone()));
         assert_eq!(Begun::read(&state, at(1_600), &hash), None, "he took too long");

@@ -1,7 +1,7 @@
 //! What a client certificate says of its holder. That it leads to the authority, TLS has verified.
 
 use node_domain::identity::{CertificateLogin, SIGNED_BY};
-use node_domain::ids::{IdentityName, Stamp, TokenHash};
+use node_domain::ids::{ClockTime, IdentityName, TokenHash};
 use node_domain::limits;
 use rustls_pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
@@ -110,7 +110,7 @@ pub fn login(der: &[u8], role: Option<IdentityName>, token: TokenHash) -> Result
         names,
         common_name: common_name.unwrap_or_default().to_owned(),
         fingerprint,
-        not_after: Stamp(not_after.saturating_mul(1_000_000)),
+        not_after: ClockTime(not_after.saturating_mul(1_000_000)),
         token,
     })
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use node_core::engine::Sealing;
 use node_core::engine::sealing::SealingError;
 use node_domain::identity::SecondFactor;
-use node_domain::ids::{IdentityName, Stamp};
+use node_domain::ids::{ClockTime, IdentityName};
 use node_domain::limits;
 use storage_crypto::entropy::{Entropy, random};
 use totp_rs::{Builder, Totp};
@@ -81,7 +81,7 @@ pub(crate) fn second_factor(
     name: &IdentityName,
     sealed: Option<&Bytes>,
     code: &str,
-    now: Stamp,
+    now: ClockTime,
 ) -> Result<SecondFactor, SealingError> {
     let code = without_blanks(code);
     let is_code = code.len() == DIGITS && code.bytes().all(|byte| byte.is_ascii_digit());
@@ -104,7 +104,7 @@ pub(crate) fn fitting_steps(
     name: &IdentityName,
     sealed: &Bytes,
     code: &str,
-    now: Stamp,
+    now: ClockTime,
 ) -> Result<Vec<u64>, SealingError> {
     let secret = sealing.open_system(&place_of(name), sealed)?;
     // A secret that was sealed here has the length that it takes.
@@ -135,15 +135,15 @@ mod tests {
         let code = theirs.generate(now).to_string();
         let step = now / STEP_SECONDS;
         for offset in [-3600_i64, 0, 3600] {
-            let clock = Stamp((now as i64 + offset) as u64 * 1_000_000);
+            let clock = ClockTime((now as i64 + offset) as u64 * 1_000_000);
             let steps = fitting_steps(&sealing, &ana, &new.sealed, &code, clock).unwrap();
             assert!(steps.contains(&step), "{offset}");
         }
         let spaced = format!("{} {}", &code[..3], &code[3..]);
-        let shown = second_factor(&sealing, &ana, Some(&new.sealed), &spaced, Stamp(now * 1_000_000)).unwrap();
+        let shown = second_factor(&sealing, &ana, Some(&new.sealed), &spaced, ClockTime(now * 1_000_000)).unwrap();
         assert!(matches!(shown, SecondFactor::Code(steps) if steps.contains(&step)), "as an authenticator shows it");
         let bob = IdentityName::parse("bob").unwrap();
-        assert!(fitting_steps(&sealing, &bob, &new.sealed, &code, Stamp(now * 1_000_000)).is_err(), "moved to another user");
+        assert!(fitting_steps(&sealing, &bob, &new.sealed, &code, ClockTime(now * 1_000_000)).is_err(), "moved to another user");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use jsonwebtoken::jwk::{Jwk, JwkSet, PublicKeyUse};
 use jsonwebtoken::{DecodingKey, Header, Validation};
 use node_domain::glob;
 use node_domain::identity::{FailedBy, Issuer};
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use serde_json::{Map, Value};
 
 /// Largest token that is looked at, in bytes.
@@ -20,7 +20,7 @@ const BYTES_MAX: usize = 16 << 10;
 pub struct Verified {
     pub subject: String,
     pub id: String,
-    pub expires: Stamp,
+    pub expires: ClockTime,
 }
 
 /// Why a token does not count: for the journal, and in words for this node's log. Whoever shows it is told neither.
@@ -46,7 +46,7 @@ pub(crate) fn key_id(jwt: &str) -> Result<Option<String>, Wrong> {
 }
 
 /// Checks a token of `issuer` with its keys, at `now` by this node's clock.
-pub fn verify(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: Stamp) -> Result<Verified, Wrong> {
+pub fn verify(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: ClockTime) -> Result<Verified, Wrong> {
     let (claims, expires) = signed(issuer, &JwtRules::default(), jwt, keys, now)?;
     fitting(issuer, &claims, expires)
 }
@@ -57,8 +57,8 @@ pub(crate) fn signed(
     rules: &JwtRules,
     jwt: &str,
     keys: &JwkSet,
-    now: Stamp,
-) -> Result<(Map<String, Value>, Stamp), Wrong> {
+    now: ClockTime,
+) -> Result<(Map<String, Value>, ClockTime), Wrong> {
     let key_id = key_id(jwt)?;
     let algorithm = header(jwt)?.alg;
     if !rules.algorithms.contains(&algorithm) {
@@ -81,7 +81,7 @@ pub(crate) fn signed(
 }
 
 /// Who logs in with these claims, if they are those that `issuer` is bound to.
-pub(crate) fn fitting(issuer: &Issuer, claims: &Map<String, Value>, expires: Stamp) -> Result<Verified, Wrong> {
+pub(crate) fn fitting(issuer: &Issuer, claims: &Map<String, Value>, expires: ClockTime) -> Result<Verified, Wrong> {
     check_bound(issuer, claims)?;
     if !issuer.has_audience() && claims.get("aud").is_some_and(|audience| !audience.is_null()) {
         return wrong(FailedBy::Claims, "the token has an audience, but none is configured for its issuer");
@@ -95,7 +95,7 @@ pub(crate) fn fitting(issuer: &Issuer, claims: &Map<String, Value>, expires: Sta
 }
 
 /// When a token expires by its own claims. One that is not valid at `now` is refused.
-fn end(claims: &Map<String, Value>, rules: &JwtRules, now: Stamp) -> Result<Stamp, Wrong> {
+fn end(claims: &Map<String, Value>, rules: &JwtRules, now: ClockTime) -> Result<ClockTime, Wrong> {
     let now = now.as_ms() / 1000;
     let expires = seconds(claims, "exp").map_or_else(|| wrong(FailedBy::Claims, "the token has no expiry time"), Ok)?;
     if now >= expires.saturating_add(rules.after_expiry_seconds) {
@@ -104,7 +104,7 @@ fn end(claims: &Map<String, Value>, rules: &JwtRules, now: Stamp) -> Result<Stam
     if seconds(claims, "nbf").is_some_and(|from| from > now.saturating_add(rules.before_start_seconds)) {
         return wrong(FailedBy::Time, "the token is not valid yet");
     }
-    Ok(Stamp(expires.saturating_add(rules.after_expiry_seconds).saturating_mul(1_000_000)))
+    Ok(ClockTime(expires.saturating_add(rules.after_expiry_seconds).saturating_mul(1_000_000)))
 }
 
 /// The claims of a token, without a check of its signature.
@@ -114,7 +114,7 @@ pub fn said(jwt: &str) -> Map<String, Value> {
 }
 
 /// Refuses a token that has expired or never does, without a check of its signature.
-pub(super) fn check_time(jwt: &str, now: Stamp) -> Result<(), Wrong> {
+pub(super) fn check_time(jwt: &str, now: ClockTime) -> Result<(), Wrong> {
     end(&said(jwt), &JwtRules::default(), now).map(drop)
 }
 
@@ -218,6 +218,7 @@ fn is(found: &Value, wanted: &str) -> bool {
 mod tests {
     use super::*;
     use jsonwebtoken::Algorithm;
+    use node_domain::ids::Stamp;
     use serde_json::json;
 
     #[test]
@@ -254,7 +255,7 @@ mod tests {
             };
             let signing = jsonwebtoken::EncodingKey::from_ec_der(&key.serialize_der());
             let jwt = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &signing).unwrap();
-            verify(&issuer, &jwt, &keys, Stamp(1)).map(|verified| verified.subject).ok()
+            verify(&issuer, &jwt, &keys, ClockTime(1)).map(|verified| verified.subject).ok()
         };
         let unnamed = ("*", "-");
         assert_eq!(subject(unnamed, json!({ "exp": 9, "iss": "ci" })), Some("ci".to_owned()));

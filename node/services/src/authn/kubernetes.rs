@@ -11,7 +11,7 @@ use super::key_sets::{self, KeySets, Unanswered};
 use super::token_reviews::{self, check_authenticated, review};
 use jsonwebtoken::jwk::JwkSet;
 use node_domain::identity::{ANY_ISSUER, FailedBy, Issuer, IssuerKeys};
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use serde_json::{Map, Value};
 use std::sync::Arc;
 use zeroize::Zeroizing;
@@ -70,7 +70,7 @@ pub fn checks_issuer(settings: &Map<String, Value>) -> bool {
 }
 
 /// Refuses an unreviewed token after the lifetime that its pod asked for. Kubernetes extends `exp` to a year, and relies on reviews.
-pub(crate) fn check_not_stale(jwt: &str, now: Stamp) -> Result<(), Wrong> {
+pub(crate) fn check_not_stale(jwt: &str, now: ClockTime) -> Result<(), Wrong> {
     match jwt::claim(&jwt::said(jwt), "/kubernetes.io/warnafter").and_then(Value::as_u64) {
         Some(seconds) if now.as_ms() / 1000 > seconds => {
             wrong(FailedBy::Time, "it is past kubernetes.io.warnafter and cannot be reviewed; read the token file again")
@@ -81,7 +81,7 @@ pub(crate) fn check_not_stale(jwt: &str, now: Stamp) -> Result<(), Wrong> {
 
 impl Cluster {
     /// Checks a token against the role `issuer`.
-    pub(crate) async fn verify(&self, sets: &KeySets, issuer: &Issuer, jwt: &str, now: Stamp) -> Result<Verified, Failure> {
+    pub(crate) async fn verify(&self, sets: &KeySets, issuer: &Issuer, jwt: &str, now: ClockTime) -> Result<Verified, Failure> {
         let (key, claims) = (jwt::key_id(jwt)?, jwt::said(jwt));
         // The API server would also accept tokens that never expire.
         jwt::check_time(jwt, now)?;
@@ -120,7 +120,7 @@ impl Cluster {
     }
 
     /// Checks the signature and the bound claims. The caller checks `iss`, and the audience of a role that names none.
-    fn signed(&self, issuer: &Issuer, jwt: &str, keys: &JwkSet, now: Stamp) -> Result<Verified, Wrong> {
+    fn signed(&self, issuer: &Issuer, jwt: &str, keys: &JwkSet, now: ClockTime) -> Result<Verified, Wrong> {
         let claimed = || audiences(&jwt::said(jwt)).next().map(str::to_owned);
         let audience = self.audience.clone().or_else(claimed).unwrap_or_else(|| issuer.audience.clone());
         jwt::verify(&Issuer { url: ANY_ISSUER.to_owned(), audience, ..issuer.clone() }, jwt, keys, now)

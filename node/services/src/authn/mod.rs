@@ -62,7 +62,7 @@ impl Authn {
 
     /// The keys by which this cluster signs identity tokens, as far as they are believed now.
     pub(crate) fn own_keys(&self, state: &State) -> JwkSet {
-        self.own_keys.get().map(|find| find(state, self.clock.now())).unwrap_or_default()
+        self.own_keys.get().map(|find| find(state, self.clock.log_time(state))).unwrap_or_default()
     }
 
     /// Whose certificates clients may show.

@@ -3,7 +3,7 @@
 use super::jwt::{Verified, Wrong, check_bound, wrong};
 use super::key_sets::{KeySets, Unanswered};
 use node_domain::identity::{FailedBy, Issuer};
-use node_domain::ids::Stamp;
+use node_domain::ids::ClockTime;
 use serde_json::{Map, Value, json};
 
 /// Where a cluster publishes its keys, and where it reviews tokens.
@@ -48,7 +48,7 @@ pub(super) fn check_authenticated(status: &Value) -> Result<(), Wrong> {
 }
 
 /// Who logs in by a reviewed token, if the role allows that service account.
-pub(super) fn verified(issuer: &Issuer, audience: Option<&str>, status: &Value, now: Stamp) -> Result<Verified, Wrong> {
+pub(super) fn verified(issuer: &Issuer, audience: Option<&str>, status: &Value, now: ClockTime) -> Result<Verified, Wrong> {
     check_authenticated(status)?;
     let is_for = |audience: &str| status["audiences"].as_array().is_some_and(|all| all.iter().any(|one| one == audience));
     if audience.is_some_and(|audience| !is_for(audience)) {
@@ -71,7 +71,7 @@ pub(super) fn verified(issuer: &Issuer, audience: Option<&str>, status: &Value, 
 mod tests {
     use super::*;
     use node_domain::identity::{Grants, IssuerKeys};
-    use node_domain::ids::IdentityName;
+    use node_domain::ids::{IdentityName, Stamp};
 
     fn issuer() -> Issuer {
         let claim = |name: &str, value: &str| (name.to_owned(), value.to_owned());
@@ -91,7 +91,7 @@ mod tests {
     fn whoever_the_cluster_vouches_for_is_held_against_the_role() {
         let told = |is_known: bool, user: &str, audience: &str| {
             let status = json!({ "authenticated": is_known, "user": { "username": user }, "audiences": [audience] });
-            verified(&issuer(), Some("holdfast"), &status, Stamp(1)).map(|found| found.subject).ok()
+            verified(&issuer(), Some("holdfast"), &status, ClockTime(1)).map(|found| found.subject).ok()
         };
         let web = "system:serviceaccount:shop:web";
         assert_eq!(told(true, web, "holdfast"), Some(web.to_owned()));

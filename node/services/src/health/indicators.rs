@@ -38,7 +38,8 @@ pub(super) struct Seen {
     pub(super) sealed_environments: usize,
     pub(super) journal: JournalHead,
     pub(super) journal_failure: Option<String>,
-    pub(super) stamp: Stamp,
+    /// How far log time is ahead of the clock.
+    pub(super) log_ahead: Duration,
     pub(super) now: Stamp,
     /// How far this node's clock is ahead of the other members', where it is wrong.
     pub(super) clock_ahead_s: Option<f64>,
@@ -167,7 +168,7 @@ impl Seen {
         if let Some(ahead_s) = self.clock_ahead_s {
             return warn("clock", wrong_in_words(ahead_s)).with(ahead_s, "s ahead");
         }
-        let ahead = Duration::from_micros(self.stamp.0.saturating_sub(self.now.0));
+        let ahead = self.log_ahead;
         let words = format!("audit timestamps are {:.1} s ahead of the members' clocks", ahead.as_secs_f64());
         let indicator = if ahead > AHEAD_WARN { warn("clock", words) } else { pass("clock", words) };
         indicator.with(ahead.as_secs_f64(), "s ahead")
@@ -278,7 +279,7 @@ mod tests {
             sealed_environments: 0,
             journal: JournalHead { first_seq: 1, next_seq: 11, chain: [0; 32] },
             journal_failure: None,
-            stamp: Stamp(1_000_000),
+            log_ahead: Duration::ZERO,
             now: Stamp(1_000_000),
             clock_ahead_s: None,
             root_tokens: RootTokens::default(),
@@ -357,7 +358,7 @@ mod tests {
     fn a_disk_that_hangs_or_failed_fails_and_a_clock_behind_warns() {
         assert_eq!(grade(&Seen { is_stalled: true, ..seen() }, "disk"), Grade::Fail);
         assert_eq!(grade(&Seen { log_failure: Some("EIO".into()), ..seen() }, "disk"), Grade::Fail);
-        assert_eq!(grade(&Seen { stamp: Stamp(7_000_000), ..seen() }, "clock"), Grade::Warn);
+        assert_eq!(grade(&Seen { log_ahead: Duration::from_secs(6), ..seen() }, "clock"), Grade::Warn);
         assert_eq!(grade(&Seen { draining: true, ..seen() }, "maintenance"), Grade::Warn);
     }
 

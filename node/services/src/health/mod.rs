@@ -235,7 +235,7 @@ impl Health {
         let watched = &self.watched;
         let role = watched.replica.watch_role().borrow().clone();
         let view = watched.engine.view();
-        let now = watched.clock.now();
+        let now = watched.clock.log_time(&view.state);
         let seen = Seen {
             status: watched.replica.status(),
             silence: watched.replica.silence().await,
@@ -248,7 +248,7 @@ impl Health {
             sealed_environments: sealed_environments(&view.state),
             journal: watched.engine.journal.head(),
             journal_failure: watched.engine.journal.failed(),
-            stamp: view.state.stamp(),
+            log_ahead: Duration::from_micros(now.0.saturating_sub(watched.clock.now().0)),
             now,
             clock_ahead_s: watched.clock.wrong_by(),
             root_tokens: self.root_tokens.newest(&view.state, now),

@@ -189,7 +189,8 @@ pub(crate) fn crl(authority: &Authority, issuer: &Issuer, key: &Key) -> Made<Byt
     let revoked = revoked.filter_map(|signed| {
         Some(RevokedCertParams {
             serial_number: raw(&signed.serial),
-            revocation_time: epoch + seconds(signed.revoked?),
+            // Some clients ignore a revocation that a wrong clock has dated in the future.
+            revocation_time: epoch + seconds(signed.revoked?.min(terms.crl_begins)),
             reason_code: None,
             invalidity_date: None,
         })

@@ -1,6 +1,6 @@
 //! Certificates in memory: read, drafted and signed, by `rcgen` and `aws-lc-rs`.
 //!
-//! Times come from the log, with what is to be signed. No function here reads a clock.
+//! Times come with what is to be signed. No function here reads a clock.
 
 mod chain;
 mod cross_signing;

@@ -4,6 +4,7 @@ use crate::request::grpc::Messages;
 use crate::request::throttle::Throttled;
 use crate::request::warnings::Warnings;
 use crate::traces::Traced;
+use node_core::clock::Clock;
 use node_core::engine::View;
 use node_core::network::{Network, network};
 use node_domain::ids::TokenHash;
@@ -44,6 +45,7 @@ pub struct Oversized(pub Box<Rejection>);
 #[derive(Clone, Debug)]
 pub struct Caller {
     pub(crate) ask: Ask,
+    pub(crate) clock: Arc<dyn Clock>,
     /// What is asked: records, measures and fingerprints name it.
     pub operation: Operation,
     pub(crate) deadline: Instant,
@@ -125,7 +127,9 @@ impl Caller {
 
     /// Who asks, from where, at the stamp of `view`.
     pub fn asking<'a>(&'a self, view: &View, token: &'a Token) -> Asking<'a> {
-        Asking { token, address: self.ask.address, now: view.state.stamp(), vault: self.vault.as_deref() }
+        let now = view.state.stamp();
+        let clock = self.clock.now().min(now.as_clock_time());
+        Asking { token, address: self.ask.address, now, clock, vault: self.vault.as_deref() }
     }
 
     /// The command as the leader gets it: with the request to the Vault API that it is part of.
@@ -188,6 +192,7 @@ mod tests {
     use super::*;
     use crate::request::streams::Streams;
     use crate::request::throttle::Throttle;
+    use node_core::clock::SystemClock;
     use node_core::config::LimitsConfig;
     use node_core::engine::standing::Standing;
     use node_domain::State;
@@ -199,6 +204,7 @@ mod tests {
         let ask = Ask { credential: None, request: [0; 16], fingerprint: 0, source: String::new(), address };
         Caller {
             ask,
+            clock: Arc::new(SystemClock),
             operation: Operation::SecretRead,
             deadline: Instant::now(),
             patience: Duration::ZERO,

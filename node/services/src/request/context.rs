@@ -169,6 +169,7 @@ impl ServiceContext {
         let is_early = !self.view().state.is_founded();
         Caller {
             ask,
+            clock: self.authn.clock.clone(),
             operation,
             deadline,
             patience: PATIENCE,
@@ -205,7 +206,7 @@ impl ServiceContext {
     /// Why the leader would refuse a command, as far as this node knows. Nothing is recorded.
     pub fn foresee(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
         let view = self.view();
-        let now = view.state.stamp().max(self.authn.clock.now());
+        let now = self.authn.clock.times(&view.state);
         node_domain::decide(&view.state, &caller.ask.at(now), caller.sending(command.clone())).err()
     }
 
@@ -215,10 +216,10 @@ impl ServiceContext {
     /// The refusal.
     pub fn may_see_cluster(&self, credential: Option<&TokenHash>, address: Option<IpAddr>) -> Result<(), Rejection> {
         let view = self.view();
-        let now = view.state.stamp().max(self.authn.clock.now());
+        let now = self.authn.clock.log_time(&view.state);
         let token = view.state.authenticate(credential, address, now)?;
         let permit = view.state.authorize(
-            &Asking { token, address, now, vault: None },
+            &Asking { token, address, now, clock: self.authn.clock.now(), vault: None },
             Capability::Cluster,
             None,
             format!("node-{}", self.node_id),

@@ -142,7 +142,7 @@ impl ServiceContext {
     /// Decides and applies a command as the leader does, on a copy of `view`.
     fn preview(&self, caller: &Caller, view: &View, command: Command) -> Result<Result<Done, Rejection>, Refused> {
         let mut head = Head::new(view.state.clone());
-        let decided = head.decide(self.authn.clock.now(), caller.ask.clone(), caller.sending(command));
+        let decided = head.decide_at(self.authn.clock.times(&view.state), caller.ask.clone(), caller.sending(command));
         let (decision, answer) = decided.map_err(|misfit| Refused::fault("previewing an edit", &misfit))?;
         if matches!(decision.events.first(), Some(Event::AnsweredAgain { .. })) {
             caller.warn("an earlier attempt has already applied this edit, so its changes are not listed");

@@ -194,7 +194,7 @@ impl ServiceContext {
     fn foreseen_refusal(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
         let rejection = self.foresee(caller, command)?;
         let view = self.view();
-        let stamp = view.state.stamp().max(self.authn.clock.now());
+        let stamp = self.authn.clock.log_time(&view.state);
         let Command::Login(login) = command else { return Some(rejection) };
         let LoginCommand::Password(login) = &**login else { return Some(rejection) };
         let user = view.state.identity().user(&login.user);

@@ -12,7 +12,7 @@ use node_adapters::{Login, Outside};
 use node_core::engine::rules::Candidate;
 use node_core::fault;
 use node_domain::decide::FOUNDER;
-use node_domain::ids::{SecretPath, Stamp};
+use node_domain::ids::{SecretPath, Stamp, Times};
 use node_domain::rotation::{Account, Beginning, Connection, RotationUpkeep, Run, Schedule, Seen, Strategy, SystemKind};
 use node_domain::sealed::Sealed;
 use node_domain::secret::{Secret, Version};
@@ -44,7 +44,8 @@ impl Rotator {
             return self.record(RotationUpkeep::Drop { environment, secret, why }, Seen::default()).await;
         }
         // The state may have moved since it was put on the bench: what nobody asked for begins when it is due, and never sooner.
-        let due = match wish.map(|wish| wish.since).map_or_else(|| due_now(job, schedule, self.clock.now()), Ok) {
+        let due = match wish.map(|wish| wish.since).map_or_else(|| due_now(job, schedule, self.clock.times(&job.view.state)), Ok)
+        {
             Ok(due) => due,
             Err(later) => return Moved::Rest(later),
         };
@@ -185,10 +186,12 @@ impl Rotator {
             _ => {}
         }
         let authority = self.authority(job, schedule).await?;
-        let (entropy, now_unix) = (self.engine.sealing.entropy(), self.clock.now().as_ms() / 1000);
+        let entropy = self.engine.sealing.entropy();
+        // A clock jump can make a rotation due. Its certificate must still be valid when the clock is corrected.
+        let times_unix = (self.clock.retention_time().as_ms() / 1000, self.clock.now().as_ms() / 1000);
         let mut broken = String::new();
         for _ in 0..DRAWS {
-            let (plaintext, structured) = recipe.renew((&current, user), authority.as_ref(), entropy, now_unix)?;
+            let (plaintext, structured) = recipe.renew((&current, user), authority.as_ref(), entropy, times_unix)?;
             let candidate = Candidate { environment, path, kind, plaintext: &plaintext, structured };
             let checked = self.rules.check(rules, &candidate);
             if let Some((rule, why)) = checked.as_ref().and_then(|checked| checked.broken.as_ref()) {
@@ -299,11 +302,11 @@ fn connection_of<'a>(job: &Job<'a>, account: &Account) -> Result<&'a Connection,
 }
 
 /// Since when a secret is due that nobody asked for; or when it may be.
-fn due_now(job: &Job<'_>, schedule: &Schedule, now: Stamp) -> Result<Stamp, Option<Stamp>> {
+fn due_now(job: &Job<'_>, schedule: &Schedule, times: Times) -> Result<Stamp, Option<Stamp>> {
     let calendar = Calendar::of(schedule).map_err(|_| None)?;
     let due = calendar.due_of(job.rotation, job.view.state.areas().posture.expiry(), job.secret).ok_or(None)?;
-    let begins = calendar.opening(due.max(now));
-    if begins > now { Err(Some(begins)) } else { Ok(due) }
+    let later = if due > times.log { Some(due) } else { calendar.closed_until(times) };
+    if later.is_some() { Err(later) } else { Ok(due) }
 }
 
 /// Whose password changes outside.

@@ -8,7 +8,7 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan, Zoned};
 use node_domain::Rejection;
 use node_domain::areas::posture::ExpirySettings;
-use node_domain::ids::Stamp;
+use node_domain::ids::{Stamp, Times};
 use node_domain::rotation::{Home, Schedule, When, Window};
 use node_domain::secret::{Secret, Version};
 
@@ -93,6 +93,12 @@ impl Calendar {
     pub fn opening(&self, at: Stamp) -> Stamp {
         let Some(window) = self.window else { return at };
         self.next_opening(window, at).unwrap_or(at)
+    }
+
+    /// The log time at which the window opens, if it is closed now. Its hours are those of the clock.
+    pub(super) fn closed_until(&self, times: Times) -> Option<Stamp> {
+        let opens = self.opening(times.clock.as_stamp()).as_clock_time();
+        (opens > times.clock).then(|| times.log_time_at(opens))
     }
 
     fn next_opening(&self, window: Window, at: Stamp) -> Option<Stamp> {

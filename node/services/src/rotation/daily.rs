@@ -42,7 +42,8 @@ pub(crate) async fn tell(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn C
     let mut wait = FIRST_LOOK;
     loop {
         tokio::time::sleep(std::mem::replace(&mut wait, LOOK)).await;
-        let (view, now, leads) = (engine.view(), clock.now(), replica.leads());
+        let view = engine.view();
+        let (now, leads) = (clock.log_time(&view.state), replica.leads());
         // There may be a million secrets to walk.
         let looked = raft::offload(move || {
             let alerts = if leads { alerts(&view.state, now) } else { Vec::new() };

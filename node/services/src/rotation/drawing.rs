@@ -73,7 +73,7 @@ impl Recipe {
         (current, user): (&Credential, Option<&str>),
         authority: Option<&Credential>,
         entropy: &dyn Entropy,
-        now_unix: u64,
+        times_unix: (u64, u64),
     ) -> Result<Renewed, String> {
         let names = &self.generator.names;
         match self.kind {
@@ -88,7 +88,7 @@ impl Recipe {
                 let (certificate, key) = (field("certificate")?, field("private_key")?);
                 let signer = tls::Authority { certificate_pem: certificate.to_string(), key_pem: key.as_bytes().to_vec().into() };
                 let days = if self.generator.valid_days == 0 { DAYS_DEFAULT } else { self.generator.valid_days };
-                let issued = tls::certificate(&signer, names, days, now_unix)?;
+                let issued = tls::certificate(&signer, names, days, times_unix)?;
                 let key = text(&issued.private_key)?;
                 current.with_fields(&[("private_key", key), ("certificate", &issued.certificate), ("ca", &issued.ca)])
             }
@@ -139,7 +139,7 @@ mod tests {
     }
 
     fn renewed_fields(recipe: &Recipe, current: &Credential, authority: Option<&Credential>) -> Credential {
-        let (bytes, structured) = recipe.renew((current, None), authority, &SeededEntropy::new(1), NOW).unwrap();
+        let (bytes, structured) = recipe.renew((current, None), authority, &SeededEntropy::new(1), (NOW, NOW)).unwrap();
         Credential::read(bytes.to_vec().into(), structured).unwrap()
     }
 
@@ -149,7 +149,7 @@ mod tests {
 
     fn renewed(recipe: &Recipe, seed: u64) -> String {
         let current = Credential::read("old".to_owned().into(), false).unwrap();
-        let (bytes, _) = recipe.renew((&current, None), None, &SeededEntropy::new(seed), 0).unwrap();
+        let (bytes, _) = recipe.renew((&current, None), None, &SeededEntropy::new(seed), (0, 0)).unwrap();
         String::from_utf8(bytes.to_vec()).unwrap()
     }
 
@@ -224,7 +224,7 @@ mod tests {
     fn a_key_pair_needs_a_value_with_fields() {
         let recipe = Recipe::new(&Generator::default(), SecretType::SshKey, std::iter::empty());
         let current = Credential::read("old".to_owned().into(), false).unwrap();
-        let refused = recipe.renew((&current, None), None, &SeededEntropy::new(1), 0).err().unwrap();
+        let refused = recipe.renew((&current, None), None, &SeededEntropy::new(1), (0, 0)).err().unwrap();
         assert!(refused.ends_with("private_key, public_key"), "{refused}");
     }
 }

@@ -36,7 +36,7 @@ pub(super) struct Issuing<'a> {
 impl Rotator {
     /// Takes the next step.
     pub(super) async fn go_on_issuing(&self, at: Issuing<'_>, facts: &Facts, seen: &mut Seen, term: &Term) -> Moved {
-        let (Issuing { job, run, .. }, now) = (at, self.clock.now());
+        let (Issuing { job, run, .. }, now) = (at, self.log_time());
         let done = match next(run, facts, seen, now) {
             Action::Key(KeyAction::List) if run.phase == Phase::Waiting => {
                 if let Err(moved) = self.still_wanted(job, run).await {

@@ -36,7 +36,7 @@ use node_core::clock::Clock;
 use node_core::engine::Engine;
 use node_core::engine::rules::RuleChecker;
 use node_core::fault;
-use node_domain::ids::SecretId;
+use node_domain::ids::{SecretId, Stamp};
 use parking_lot::Mutex;
 pub(crate) use pulse::Pulse;
 use queue::Queue;
@@ -135,7 +135,7 @@ impl Rotator {
                 let Ok(followed) = following.await else { return };
                 queue = followed;
             }
-            let now = self.clock.now();
+            let now = self.log_time();
             while under_way.len() < AT_ONCE
                 && let Some(item) = queue.pop(now, &busy)
             {
@@ -159,6 +159,10 @@ impl Rotator {
                 changed = role.changed() => if changed.is_err() { return },
             }
         }
+    }
+
+    fn log_time(&self) -> Stamp {
+        self.clock.log_time(&self.engine.view().state)
     }
 
     /// Whether no other node can lead at this moment: something outside is changed only then.

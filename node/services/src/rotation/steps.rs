@@ -96,7 +96,7 @@ impl Rotator {
     }
 
     pub(super) fn later(&self, ms: u64) -> Moved {
-        Moved::Rest(Some(self.clock.now().plus_ms(ms)))
+        Moved::Rest(Some(self.log_time().plus_ms(ms)))
     }
 
     /// Has the cluster record something, if this node leads still and the state has not moved.
@@ -137,7 +137,7 @@ impl Rotator {
         if let (Some(account), Some(connection), true) = (account, connection, facts.keys.is_some()) {
             return self.go_on_issuing(Issuing { job, run, account, connection }, &facts, seen, term).await;
         }
-        let now = self.clock.now();
+        let now = self.log_time();
         match next(run, &facts, seen, now) {
             Action::Rest => Moved::Rest(Some(next_look(run, seen, now))),
             Action::Draw => self.draw(job, run).await,
@@ -290,7 +290,7 @@ impl Rotator {
             let current = read(&self.engine, &job.home.about, job.secret.id, version).await?;
             facts.user = user_of(account, &current);
         }
-        let now = self.clock.now();
+        let now = self.log_time();
         let may_end = run.phase == Phase::Grace && now >= run.since.plus_ms(run.beginning.grace_ms.0) && now < run.grace_ends();
         if may_end && !facts.is_urgent {
             let waiting = waits_for(&self.engine, job.view, &job.item.environment, run, now).await;
@@ -314,9 +314,8 @@ impl Rotator {
         }
         // A scheduled change that is tried again obeys its schedule as it is now.
         if run.beginning.asked.is_none() {
-            let now = self.clock.now();
-            let opens = Calendar::of(schedule).map_or(now, |calendar| calendar.opening(now));
-            if opens > now {
+            let times = self.clock.times(&job.view.state);
+            if let Some(opens) = Calendar::of(schedule).ok().and_then(|calendar| calendar.closed_until(times)) {
                 return Err(Box::new(Moved::Rest(Some(opens))));
             }
         }
@@ -385,7 +384,7 @@ impl Rotator {
     pub(super) fn count_changed(&self, due: Stamp) {
         // Readers are about to use the new value.
         self.engine.backup.expedite(self.engine.view().state.stamp());
-        let late = Duration::from_micros(self.clock.now().0.saturating_sub(due.0));
+        let late = Duration::from_micros(self.log_time().0.saturating_sub(due.0));
         metrics::counter!("holdfast_rotations_total", "outcome" => "changed").increment(1);
         metrics::histogram!("holdfast_rotation_lateness_seconds").record(late);
     }

@@ -6,7 +6,7 @@ use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::pki::{Authority, PkiUpkeep};
-use node_domain::ids::{PkiName, Stamp};
+use node_domain::ids::{PkiName, Times};
 use node_domain::limits;
 use node_domain::sealed::Sealed;
 use node_domain::state::Environment;
@@ -20,18 +20,18 @@ const PERIOD: Duration = Duration::from_secs(10);
 /// Looks after the authorities while this node leads.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let task = PeriodicTask { name: "pki", period: PERIOD, failed: "the maintenance of a certificate authority failed" };
-    run_periodically(engine, replica, task, move |engine, view| gather(engine, view, clock.now())).await;
+    run_periodically(engine, replica, task, move |engine, view| gather(engine, view, clock.times(&view.state))).await;
 }
 
-fn gather(engine: &Engine, view: &View, now: Stamp) -> Vec<AreaUpkeep> {
+fn gather(engine: &Engine, view: &View, times: Times) -> Vec<AreaUpkeep> {
     let open = view.state.open_environments();
     let all =
         open.flat_map(|home| view.state.areas().pki.authorities(&home.about.name).map(move |(name, known)| (home, name, known)));
-    all.flat_map(|(home, name, known)| due(engine, home, name, known, now)).take(STEPS_MAX).map(AreaUpkeep::Pki).collect()
+    all.flat_map(|(home, name, known)| due(engine, home, name, known, times)).take(STEPS_MAX).map(AreaUpkeep::Pki).collect()
 }
 
 /// What there is to do about one authority.
-fn due(engine: &Engine, home: &Environment, name: &PkiName, known: &Authority, now: Stamp) -> Vec<PkiUpkeep> {
+fn due(engine: &Engine, home: &Environment, name: &PkiName, known: &Authority, times: Times) -> Vec<PkiUpkeep> {
     let place = || (home.about.name.clone(), name.clone());
     let mut upkeep = Vec::new();
     let keys = kept(engine, home, known);
@@ -39,11 +39,15 @@ fn due(engine: &Engine, home: &Environment, name: &PkiName, known: &Authority, n
         let (environment, authority) = place();
         upkeep.push(PkiUpkeep::Keep { environment, authority, keys });
     }
-    if !known.issuers.is_empty() && known.terms().crl_due() <= now {
+    if !known.issuers.is_empty() && known.terms().is_crl_due(times.clock) {
         let (environment, authority) = place();
         upkeep.push(PkiUpkeep::NextCrl { environment, authority });
     }
-    if known.certificates.values().any(|certificate| certificate.ends.plus_ms(limits::PKI_KEPT_MS) <= now) {
+    if known
+        .certificates
+        .values()
+        .any(|certificate| certificate.ends.plus_ms(limits::PKI_KEPT_MS).as_clock_time() <= times.retention)
+    {
         let (environment, authority) = place();
         upkeep.push(PkiUpkeep::Tidy { environment, authority });
     }

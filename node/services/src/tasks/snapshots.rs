@@ -4,7 +4,7 @@ use node_core::backups::{BackupTracker, Saving};
 use node_core::clock::Clock;
 use node_core::config::BackupConfig;
 use node_domain::State;
-use node_domain::ids::Stamp;
+use node_domain::ids::{ClockTime, Stamp};
 use node_domain::recovery::{RecoveryUpkeep, SavedAt};
 use proto_time::Backoff;
 use raft::Replica;
@@ -75,15 +75,16 @@ pub async fn run(snapshots: Snapshots) {
         if !leads || !view.state.is_founded() || Instant::now() < not_before {
             continue;
         }
+        let now = clock.log_time(&view.state);
         drop(view);
         if known.is_unsure && failure.is_none() {
             failure = known.ask(&saving).await.err();
         }
         if failure.is_none() {
-            let Some(due) = needs.due(&saving.engine.backup, &known).or_else(|| due(&known, clock.now(), &config)) else {
+            let Some(due) = needs.due(&saving.engine.backup, &known).or_else(|| due(&known, now, &config)) else {
                 continue;
             };
-            failure = save(&saving, due, clock.now(), &config).await.err();
+            failure = save(&saving, due, clock.retention_time(), &config).await.err();
         }
         let Some(why) = failure else {
             backoff = RETRY;
@@ -139,24 +140,24 @@ impl Known {
     /// Looks into the place itself.
     async fn ask(&mut self, saving: &Saving) -> Result<(), String> {
         let set = saving.own_set().await.map_err(|error| error.to_string())?;
-        let stamp = |ms: u64| Stamp(ms.saturating_mul(1000));
+        let stamp = |entry: &storage_backup::Entry| Stamp(entry.stamp_us.max(entry.created_ms.saturating_mul(1000)));
         let of_now = |entry: &&storage_backup::Entry| entry.epoch == self.epoch;
-        let full = set.fulls().filter(of_now).map(|full| stamp(full.created_ms)).max();
+        let full = set.fulls().filter(of_now).map(stamp).max();
         let newest = set.newest().filter(of_now);
         self.full = self.full.max(full);
-        self.saved = self.saved.max(newest.map(|newest| stamp(newest.created_ms)));
+        self.saved = self.saved.max(newest.map(stamp));
         self.held = self.held.or(newest.map(|newest| newest.log_index + 1));
         self.is_unsure = false;
         Ok(())
     }
 }
 
-async fn save(saving: &Saving, due: Due, now: Stamp, config: &BackupConfig) -> Result<(), String> {
+async fn save(saving: &Saving, due: Due, retention: ClockTime, config: &BackupConfig) -> Result<(), String> {
     saving.save(due == Due::Increment).await.map_err(|error| error.to_string())?;
     if config.keep == 0 || due == Due::Increment {
         return Ok(());
     }
-    let keep = Keep { fulls: config.keep as usize, since_ms: now.as_ms().saturating_sub(config.keep_ms) };
+    let keep = Keep { fulls: config.keep as usize, since_ms: retention.as_ms().saturating_sub(config.keep_ms) };
     // The snapshot is saved: where credentials may write and not delete, or objects are locked, older ones only stay.
     if let Err(error) = saving.prune(keep, false).await {
         tracing::warn!(%error, "a snapshot was saved, but those that are too old were not deleted");

@@ -20,7 +20,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 /// Looks after the keys while this node leads.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let task = PeriodicTask { name: "transit", period: PERIOD, failed: "the maintenance of a transit key failed" };
-    run_periodically(engine, replica, task, move |engine, view| gather(engine, view, clock.now())).await;
+    run_periodically(engine, replica, task, move |engine, view| gather(engine, view, clock.log_time(&view.state))).await;
 }
 
 /// What there is to do, a handful at a time: each version of a key is opened for it.

@@ -66,7 +66,7 @@ fn span_id() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_domain::ids::Stamp;
+    use node_domain::ids::ClockTime;
 
     #[test]
     fn a_request_is_a_span_with_its_record_in_it() {
@@ -75,7 +75,7 @@ mod tests {
             request: [12; 16],
             operation: "secret.read",
             outcome: Outcome::Lost,
-            ended: Stamp(5_000_000),
+            ended: ClockTime(5_000_000),
             took: Duration::from_millis(3),
             recorded: Duration::from_millis(2),
         };

@@ -34,7 +34,8 @@ pub(super) async fn carry_out(shared: &Shared, view: Arc<View>, id: u64) -> Repl
     let tokens: Vec<Accessor> =
         planned.filter_map(|task| if let Target::Token { accessor, .. } = task.target { Some(accessor) } else { None }).collect();
     let (engine, now) = (shared.services().engine.clone(), shared.now(&view.state));
-    let viewer = Viewer::cluster(view, now);
+    // After a clock jump every token looks idle, and a revocation cannot be undone.
+    let viewer = Viewer::cluster(view, now.min(shared.services().authn.clock.retention_time().as_stamp()));
     let unused = shared.scan(move || {
         let usage = Usage::new(&engine, &viewer, None);
         tokens.into_iter().filter(|token| usage.is_in_use(token) == Ok(false)).collect()

@@ -37,7 +37,7 @@ pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
     };
     let id = Some(&current.id);
     if id == old.remote.as_ref() {
-        let has_passed = |time_ms: Option<u64>| time_ms.is_some_and(|ms| ms <= job.leader.now().as_ms());
+        let has_passed = |time_ms: Option<u64>| time_ms.is_some_and(|ms| ms <= job.leader.context.clock.now().as_ms());
         if old.drift.is_none() && has_passed(found.expires_ms) && !has_passed(job.expires_ms().map(|ms| ms - ms % 1000)) {
             return Err(invalid("its copy has expired in the store. Write a new version, or change the date there"));
         }

@@ -126,7 +126,7 @@ impl Leader {
     }
 
     fn now(&self) -> Stamp {
-        self.context.clock.now()
+        self.context.clock.log_time(&self.context.services.view().state)
     }
 
     /// The link to a store, if the store can be used now with the settings that it has in `view`.

@@ -12,7 +12,7 @@ pub(super) use records::Sources;
 pub use report::{ChangeList, Loss, LostChange};
 
 use node_domain::decide::after_restore::{AfterRestore, Restore};
-use node_domain::ids::{PrincipalName, Stamp};
+use node_domain::ids::{ClockTime, PrincipalName, Stamp};
 use node_domain::{Decision, Event, State};
 use proto_record::codec::{self, Kind};
 use records::Record;
@@ -38,7 +38,7 @@ pub(super) async fn assess(
     sources: &Sources<'_>,
     restored: &State,
     reapply: Reapply,
-    now: Stamp,
+    now: ClockTime,
 ) -> Result<(Loss, Vec<Event>), StoreError> {
     let mut replay = Replay { restored, current: restored.clone(), events: Vec::new(), bytes: 0, loss: Loss::default() };
     let mut versions = Versions::default();

@@ -5,7 +5,7 @@ use node_domain::areas::AreaEvent;
 use node_domain::areas::pki::{PkiEvent, PkiItem, PkiTarget, PkiTerms};
 use node_domain::areas::transit::TransitEvent;
 use node_domain::decide::after_restore::is_vault_setting;
-use node_domain::ids::{EnvironmentName, PkiName, SecretId, SecretPath, Stamp};
+use node_domain::ids::{ClockTime, EnvironmentName, PkiName, SecretId, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::recovery::{RecoveryEvent, ReservedVersions};
 use node_domain::{Event, State};
@@ -63,7 +63,7 @@ impl Versions {
     }
 
     /// The events that make `state` skip these numbers.
-    pub(super) fn reserve(self, state: &State, now: Stamp, loss: &mut Loss) -> Vec<Event> {
+    pub(super) fn reserve(self, state: &State, now: ClockTime, loss: &mut Loss) -> Vec<Event> {
         let mut events: Vec<Event> =
             self.crls.into_values().filter_map(|(on, number)| next_crl(state, on, number, now)).collect();
         let mut bytes = 0;
@@ -93,9 +93,9 @@ impl Versions {
 }
 
 /// Relying parties ignore a CRL whose number is not above that of their cached one.
-fn next_crl(state: &State, on: PkiTarget, newest: u64, now: Stamp) -> Option<Event> {
+fn next_crl(state: &State, on: PkiTarget, newest: u64, now: ClockTime) -> Option<Event> {
     let terms = state.areas().pki.authority(&on.environment, &on.authority)?.terms();
-    let terms = PkiTerms { crl_number: newest.max(terms.crl_number) + 1, crl_begins: now, ..terms };
+    let terms = PkiTerms { crl_number: newest.max(terms.crl_number) + 1, crl_begins: now.as_stamp(), ..terms };
     let (on, put) = (PkiTarget { operation: Operation::VersionsReserved, ..on }, vec![PkiItem::Terms(Arc::new(terms))]);
     Some(Event::Area(AreaEvent::Pki(PkiEvent::Changed { on, put, gone: Vec::new() })))
 }

@@ -3,7 +3,7 @@
 use super::event::{PkiGone, PkiItem};
 use super::key_kind::PkiKeyKind;
 use super::role::PkiRole;
-use crate::ids::{PkiName, RequestId, SerialNumber, Stamp};
+use crate::ids::{ClockTime, PkiName, RequestId, SerialNumber, Stamp};
 use crate::sealed::Sealed;
 use bytes::Bytes;
 use imbl::OrdMap;
@@ -46,16 +46,20 @@ impl Default for PkiTerms {
     }
 }
 
+/// How far the clocks of two successive leaders may differ.
+const CLOCK_SKEW_MS: u64 = 5000;
+
 impl PkiTerms {
     /// The same, with a new list of revoked certificates.
-    pub(crate) fn with_next_crl(self, now: Stamp) -> PkiTerms {
-        PkiTerms { crl_number: self.crl_number + 1, crl_begins: now, ..self }
+    pub(crate) fn with_next_crl(self, now: ClockTime) -> PkiTerms {
+        PkiTerms { crl_number: self.crl_number + 1, crl_begins: now.as_stamp(), ..self }
     }
 
-    /// When the list is old enough for another, in time for whoever looks seldom.
+    /// Whether a new CRL is due: half of its lifetime has passed, or it was dated by a clock that was ahead.
     #[must_use]
-    pub fn crl_due(&self) -> Stamp {
-        self.crl_begins.plus_ms(self.crl_ttl_ms / 2)
+    pub fn is_crl_due(&self, now: ClockTime) -> bool {
+        let begins = self.crl_begins.as_clock_time();
+        begins.plus_ms(self.crl_ttl_ms / 2) <= now || now.plus_ms(CLOCK_SKEW_MS) < begins
     }
 }
 

@@ -131,7 +131,7 @@ pub struct Issuing {
     pub issuer: PkiName,
     /// What was wished for.
     pub wish: Wish,
-    /// The moment by which it was made: a stamp of the log.
+    /// The clock time at which it was signed. It is never later than log time.
     pub now: Stamp,
     /// Its serial number.
     pub serial: SerialNumber,

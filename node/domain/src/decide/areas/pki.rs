@@ -11,7 +11,7 @@ use crate::areas::pki::{
 use crate::decide::secrets::check_sealed;
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
-use crate::ids::{EnvironmentName, PkiName, SerialNumber, Stamp};
+use crate::ids::{ClockTime, EnvironmentName, PkiName, SerialNumber, Stamp};
 use crate::limits;
 use crate::operation::{ACL_LEVEL, Operation};
 use crate::policy::Capability;
@@ -59,7 +59,7 @@ fn permitted(
 
 /// What somebody asks of an authority who may.
 fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) -> Decided {
-    let now = desk.context.stamp;
+    let now = desk.context.clock;
     match ask {
         PkiAsk::Look { .. } => done(PkiEvent::Looked { on }),
         PkiAsk::Add { how, keys, issuers } => add(desk, on, known, *how, (keys, issuers)),
@@ -94,7 +94,7 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
             // Whoever makes a role decides what others have signed. So he must be allowed to have anything signed, by the same issuer.
             permit_signing(desk, &on, known, &role.issuer)?;
             check_room(desk.state, &on)?;
-            put_role(on, known, role, now)
+            put_role(on, known, role, desk.context.stamp)
         }
         PkiAsk::Issue(issuing) => {
             if !issuing.signing.is_by_role() {
@@ -103,7 +103,7 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
             issuing::issue(desk, on, known, issuing)
         }
         PkiAsk::Revoke { serial } => revoke(on, known, serial, now),
-        PkiAsk::Tidy { older_than_ms } => tidy(on, known, *older_than_ms, now),
+        PkiAsk::Tidy { older_than_ms } => tidy(on, known, *older_than_ms, desk.context),
         PkiAsk::NextCrl => next_crl(on, known, now),
         PkiAsk::RenameKey { key, name } => rename_key(desk, on, known, key, name),
     }
@@ -112,14 +112,14 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
 pub(super) fn upkeep(state: &State, context: &Context, upkeep: &PkiUpkeep) -> Decided {
     let (environment, authority, place) = upkeep.place();
     let on = PkiTarget::new(environment, authority, place)?;
-    let (known, now) = (known(state, environment, authority), context.stamp);
+    let (known, now) = (known(state, environment, authority), context.clock);
     match upkeep {
         PkiUpkeep::Keep { keys, .. } => keep(state, on, &known, keys),
-        PkiUpkeep::NextCrl { .. } if known.terms().crl_due() > now => {
+        PkiUpkeep::NextCrl { .. } if !known.terms().is_crl_due(now) => {
             Err(Rejection::invalid("the revocation list does not need to be renewed yet"))
         }
         PkiUpkeep::NextCrl { .. } => next_crl(on, &known, now),
-        PkiUpkeep::Tidy { .. } => tidy(on, &known, limits::PKI_KEPT_MS, now),
+        PkiUpkeep::Tidy { .. } => tidy(on, &known, limits::PKI_KEPT_MS, context),
     }
 }
 
@@ -189,7 +189,7 @@ fn add(desk: &Desk<'_>, on: PkiTarget, known: &Authority, how: Adding, (keys, is
         && let Some(first) = issuers.iter().find(has_key)
     {
         let terms = PkiTerms { issuer: first.id.to_string(), ..known.terms() };
-        put.push(PkiItem::Terms(Arc::new(terms.with_next_crl(desk.context.stamp))));
+        put.push(PkiItem::Terms(Arc::new(terms.with_next_crl(desk.context.clock))));
     }
     put.extend(new_issuers.into_iter().map(|issuer| PkiItem::Issuer(Arc::new(issuer.clone()))));
     let event = PkiEvent::Changed { on, put, gone: Vec::new() };
@@ -248,7 +248,7 @@ fn check_title<T>(title: &str, found: Option<&T>) -> Result<(), Rejection> {
     Ok(())
 }
 
-fn changed(known: &Authority, change: &PkiTermsChange, now: Stamp) -> Result<PkiTerms, Rejection> {
+fn changed(known: &Authority, change: &PkiTermsChange, now: ClockTime) -> Result<PkiTerms, Rejection> {
     let mut terms = known.terms();
     if let Some(issuer) = &change.issuer {
         terms.issuer = issuer_of(known, issuer)?.id.to_string();
@@ -278,14 +278,21 @@ fn changed(known: &Authority, change: &PkiTermsChange, now: Stamp) -> Result<Pki
     Ok(if is_about_crl { terms.with_next_crl(now) } else { terms })
 }
 
-fn change_issuer(on: PkiTarget, known: &Authority, mut issuer: Issuer, name: Option<&String>, revoked: Option<Stamp>) -> Decided {
+fn change_issuer(
+    on: PkiTarget,
+    known: &Authority,
+    mut issuer: Issuer,
+    name: Option<&String>,
+    revoked: Option<ClockTime>,
+) -> Decided {
     if let Some(name) = name.filter(|name| **name != issuer.name) {
         check_title(name, known.issuer(name))?;
         issuer.name.clone_from(name);
     }
     let mut put = Vec::new();
     if let Some(now) = revoked.filter(|_| issuer.revoked.is_none()) {
-        issuer.revoked = Some(now);
+        let revoked = Some(now.as_stamp());
+        issuer.revoked = revoked;
         // Where another certificate of this authority has signed it, that one's list names it.
         let signed =
             known.certificates.get(&issuer.serial).filter(|signed| signed.issuer != issuer.id && signed.revoked.is_none());
@@ -308,7 +315,7 @@ fn rename_key(desk: &Desk<'_>, on: PkiTarget, known: &Authority, reference: &str
     changes(on, vec![PkiItem::Key(Arc::new(renamed))], Vec::new())
 }
 
-fn delete(on: PkiTarget, known: &Authority, unwanted: &Unwanted, now: Stamp) -> Decided {
+fn delete(on: PkiTarget, known: &Authority, unwanted: &Unwanted, now: ClockTime) -> Decided {
     let without = |issuer: &str| {
         let terms = known.terms();
         let is_default = terms.issuer == issuer;
@@ -358,7 +365,7 @@ fn put_role(on: PkiTarget, known: &Authority, role: &PkiRole, now: Stamp) -> Dec
     changes(on, vec![PkiItem::Role(Arc::new(role))], Vec::new())
 }
 
-fn revoke(on: PkiTarget, known: &Authority, serial: &SerialNumber, now: Stamp) -> Decided {
+fn revoke(on: PkiTarget, known: &Authority, serial: &SerialNumber, now: ClockTime) -> Decided {
     let found = known.certificates.get(serial).ok_or_else(|| Rejection::not_found("certificate with serial", serial))?;
     if known.issuers.values().any(|issuer| issuer.serial == *serial) {
         return Err(Rejection::invalid("adding an issuer to its own CRL is not allowed: revoke the issuer instead"));
@@ -366,13 +373,14 @@ fn revoke(on: PkiTarget, known: &Authority, serial: &SerialNumber, now: Stamp) -
     if found.revoked.is_some() {
         return done(PkiEvent::Looked { on });
     }
-    let revoked = Certificate { revoked: Some(now), ..Certificate::clone(found) };
+    let revoked = Certificate { revoked: Some(now.as_stamp()), ..Certificate::clone(found) };
     let terms = known.terms().with_next_crl(now);
     changes(on, vec![PkiItem::Certificate(Arc::new(revoked)), PkiItem::Terms(Arc::new(terms))], Vec::new())
 }
 
-fn tidy(on: PkiTarget, known: &Authority, older_than_ms: u64, now: Stamp) -> Decided {
-    let ended = known.certificates.values().filter(|certificate| certificate.ends.plus_ms(older_than_ms) <= now);
+fn tidy(on: PkiTarget, known: &Authority, older_than_ms: u64, context: &Context) -> Decided {
+    let (now, retention) = (context.clock, context.retention.as_stamp());
+    let ended = known.certificates.values().filter(|certificate| certificate.ends.plus_ms(older_than_ms) <= retention);
     let ended: Vec<_> = ended.take(limits::PKI_TIDIED_MAX).collect();
     if ended.is_empty() {
         return done(PkiEvent::Looked { on });
@@ -383,7 +391,7 @@ fn tidy(on: PkiTarget, known: &Authority, older_than_ms: u64, now: Stamp) -> Dec
     changes(on, put, ended.into_iter().map(|certificate| PkiGone::Certificate(certificate.serial.clone())).collect())
 }
 
-fn next_crl(on: PkiTarget, known: &Authority, now: Stamp) -> Decided {
+fn next_crl(on: PkiTarget, known: &Authority, now: ClockTime) -> Decided {
     if known.issuers.is_empty() {
         return Err(Rejection::not_found("issuer", "default"));
     }

@@ -71,7 +71,7 @@ pub(super) fn decide(desk: &Desk<'_>, command: &SshCommand) -> Decided {
             known_authority(desk.state, &authority)?;
             let certificate = known.certificate(base(role), desk.token.principal.as_str(), wish)?;
             desk.state.mount_ttls(environment, SSH, role.as_str()).check(certificate.ttl_ms)?;
-            let expires = desk.context.stamp.plus_ms(certificate.ttl_ms);
+            let expires = desk.context.clock.plus_ms(certificate.ttl_ms).as_stamp();
             let (events, _) = done(SshEvent::Signed { place, certificate: Box::new(certificate), expires })?;
             // What a host writes to its log leads to the record.
             Ok((events, Answer::Written { version: desk.seq(0).0, expires: Some(expires) }))

@@ -15,7 +15,7 @@ pub(super) fn judge(state: &State, context: &Context, login: &CertificateLogin) 
     let failed = |cause| Failed { user: None, cause };
     let fitting = state.identity.cert_roles_for(login.role.as_ref()).find_map(|role| Some((role, login.fits(role)?)));
     let (role, name) = fitting.ok_or(failed(FailedBy::Unknown))?;
-    if login.not_after <= context.stamp {
+    if login.not_after <= context.clock {
         return Err(failed(FailedBy::Secret));
     }
     if !is_within(&role.grants.networks, context.address) {
@@ -24,8 +24,9 @@ pub(super) fn judge(state: &State, context: &Context, login: &CertificateLogin) 
     let principal = certificate_principal(&role.name, name).map_err(|_| failed(FailedBy::Unknown))?;
     let mut token = role.grants.token(login.token, principal, Login::Certificate, false, context);
     // The token never outlives the certificate.
-    token.expires = token.expires.map(|end| end.min(login.not_after));
-    token.terms.expires_latest = token.terms.expires_latest.map(|end| end.min(login.not_after));
+    let latest = context.times().log_time_at(login.not_after);
+    token.expires = token.expires.map(|end| end.min(latest));
+    token.terms.expires_latest = token.terms.expires_latest.map(|end| end.min(latest));
     let shown = limits::cut(name.to_owned(), limits::CERTIFICATE_NAME_BYTES_MAX);
     Ok((IdentityEvent::CertificateLoggedIn { role: role.name.clone(), fingerprint: login.fingerprint, shown }, token))
 }

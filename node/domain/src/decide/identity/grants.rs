@@ -19,7 +19,7 @@ impl State {
     /// Whether the holder of this token could let in people for whom others vouch, and give them this.
     #[must_use]
     pub fn could_let_in(&self, token: &Arc<Token>, vault: Option<Arc<AclRequest>>, grants: &Grants) -> bool {
-        let context = Context { stamp: self.stamp(), credential: None, address: None, request: [0; 16], fingerprint: 0, vault };
+        let context = Context { vault, ..Context::at(self.stamp()) };
         Desk { state: self, context: &context, token }.check_giving(grants, None).is_ok()
     }
 }

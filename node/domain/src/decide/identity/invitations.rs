@@ -102,7 +102,7 @@ fn enrol(context: &Context, user: &User, enrolment: Option<&Enrolment>) -> Resul
         return Err(Rejection::invalid("the second factor is too large"));
     }
     let totp = Totp::new(sealed.clone(), recovery.clone());
-    let step = totp.accepted(steps, context.stamp);
+    let step = totp.accepted(steps, context.clock);
     let step = step.ok_or_else(|| Rejection::invalid("the code is wrong or has expired: try the next one"))?;
     Ok(vec![
         IdentityEvent::TotpEnrolled { name: name.clone(), sealed: totp.sealed, digest: totp.digest, recovery: totp.recovery },

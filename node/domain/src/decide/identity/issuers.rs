@@ -35,7 +35,7 @@ pub(super) fn refuse(state: &State, name: &IdentityName, version: u64, cause: Fa
 pub(super) fn judge(state: &State, context: &Context, login: &JwtLogin) -> Result<Passed, NotYet> {
     let failed = |cause| NotYet::Failed(Failed { user: None, cause });
     let issuer = standing(state, &login.issuer, login.version)?;
-    if login.expires <= context.stamp {
+    if login.expires <= context.clock {
         return Err(failed(FailedBy::Secret));
     }
     if !is_within(&issuer.grants.networks, context.address) {

@@ -45,7 +45,7 @@ fn second_factor(user: &User, context: &Context, factor: &SecondFactor) -> Resul
         (None, _) => Ok((None, None)),
         (Some(_), SecondFactor::None) => Err(FailedBy::NoCode),
         (Some(totp), SecondFactor::Code(steps)) => {
-            let step = totp.accepted(steps, context.stamp).ok_or(FailedBy::Code)?;
+            let step = totp.accepted(steps, context.clock).ok_or(FailedBy::Code)?;
             Ok((Some(step), None))
         }
         (Some(totp), SecondFactor::Recovery(hash)) => {

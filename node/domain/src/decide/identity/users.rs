@@ -173,7 +173,7 @@ impl Desk<'_> {
                 expected: "the one that the code was checked against".into(),
             });
         }
-        let step = pending.accepted(steps, self.context.stamp);
+        let step = pending.accepted(steps, self.context.clock);
         let step = step.ok_or_else(|| Rejection::invalid("the code is wrong or has expired: try the next one"))?;
         done(IdentityEvent::TotpConfirmed { name, step })
     }

@@ -132,7 +132,7 @@ impl State {
     fn changes(&self, after: &State, policies: &[PolicyName]) -> BTreeSet<Change> {
         let Ok(token) = holder(policies.to_vec(), Vec::new(), self.stamp) else { return BTreeSet::new() };
         let (mut changes, mut compared) = (BTreeSet::new(), Vec::new());
-        let asking = Asking { token: &token, address: None, now: self.stamp, vault: None };
+        let asking = Asking::at(&token, self.stamp);
         let patterns: Vec<String> = after.rules_with_prefix(policies).map(|(prefix, rule)| prefix + &rule.pattern).collect();
         for rule in self.policies_of(policies, &[]).flat_map(PolicyView::native_rules) {
             let (shown, environment) = (rule.path.to_string(), rule.environment.as_ref());

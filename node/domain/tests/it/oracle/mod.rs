@@ -8,7 +8,7 @@ pub(crate) mod dice;
 
 use book::{Book, CAPABILITIES, PLACES, Question, universe};
 use dice::Dice;
-use node_domain::ids::{Accessor, EnvironmentName, PolicyName, RoleName, Stamp};
+use node_domain::ids::{Accessor, ClockTime, EnvironmentName, PolicyName, RoleName, Stamp};
 use node_domain::policy::{Asking, Capabilities, Capability, Conditions, Grants, Hours, PathPattern, Policy, Rule};
 use node_domain::token::{Terms, Token};
 use node_domain::{Event, State};
@@ -91,7 +91,7 @@ fn token(holder: &book::Holder, at: usize) -> Token {
 fn engine(state: &State, token: &Token, question: &Question) -> bool {
     let token = &Token { mfa: question.mfa, created: Stamp((question.now_s - question.age_s) * 1_000_000), ..token.clone() };
     let address = question.address.as_ref().map(|address| address.text().parse().unwrap());
-    let asking = Asking { token, address, now: Stamp(question.now_s * 1_000_000), vault: None };
+    let asking = Asking { address, ..Asking::at(token, Stamp(question.now_s * 1_000_000)) };
     let place = question.place.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
     if question.listing {
         let place = place.expect("only an environment is listed");
@@ -220,6 +220,7 @@ fn too_many_rules_to_make_ready_are_asked_one_after_the_other_with_the_same_answ
             let circumstances = node_domain::policy::Circumstances {
                 address: question.address.as_ref().map(|address| address.text().parse().unwrap()),
                 now: Stamp(question.now_s * 1_000_000),
+                clock: ClockTime(question.now_s * 1_000_000),
                 mfa: question.mfa,
                 token_created: Stamp((question.now_s - question.age_s) * 1_000_000),
             };
@@ -253,7 +254,7 @@ fn the_rule_that_is_named_is_the_first_by_name_of_policy_and_place_in_it() {
             let question = Question { listing: false, ..Question::draw(&mut dice) };
             let token = Token { terms: Terms::default(), ..token(&book.holders[at], at) };
             let place = question.place.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
-            let asking = Asking { token: &token, address: None, now: Stamp(question.now_s * 1_000_000), vault: None };
+            let asking = Asking::at(&token, Stamp(question.now_s * 1_000_000));
             let capability = Capability::parse(question.word).unwrap();
             let explained = state.explain(&asking, capability, place.as_ref(), &question.subject);
             let first = |deny| explained.considered.iter().find(|rule| rule.unmet.is_none() && rule.ground.rule().deny == deny);

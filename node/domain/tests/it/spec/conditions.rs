@@ -1,7 +1,7 @@
 //! Rules that count under conditions only.
 
 use super::*;
-use node_domain::ids::Stamp;
+use node_domain::ids::{ClockTime, Stamp};
 use node_domain::limits;
 use node_domain::policy::{Circumstances, Conditions, Hours, Rule, Unmet};
 use node_domain::token::{Terms, Token};
@@ -134,7 +134,7 @@ fn a_token_bound_to_environments_reaches_no_other_one_nor_the_system() {
     let world = given([holds_token("ana", &["root"], 0), added("a", 1), added_in("staging", "a", 1)]);
     let token = world.state.token_by_accessor(&world.accessor("ana")).unwrap().clone();
     let bound = Token { terms: Terms { environments: vec![environment("staging")], ..Terms::default() }, ..token };
-    let asking = node_domain::policy::Asking { token: &bound, address: None, now: world.now, vault: None };
+    let asking = node_domain::policy::Asking::at(&bound, world.now);
     let ask = |place: Option<&str>| {
         let place = place.map(environment);
         let permit = world.state.authorize(&asking, node_domain::policy::Capability::List, place.as_ref(), "a".to_owned());
@@ -152,8 +152,8 @@ fn a_token_bound_to_environments_reaches_no_other_one_nor_the_system() {
 /// Monday, 23 November 2026, 00:00 UTC.
 const MONDAY_US: u64 = 1_795_392_000_000_000;
 
-fn at(day: u64, hour: u64, minute: u64) -> Stamp {
-    Stamp(MONDAY_US + ((day * 24 + hour) * 60 + minute) * 60_000_000)
+fn at(day: u64, hour: u64, minute: u64) -> ClockTime {
+    ClockTime(MONDAY_US + ((day * 24 + hour) * 60 + minute) * 60_000_000)
 }
 
 #[test]
@@ -207,6 +207,7 @@ fn an_address_that_is_not_known_never_gives_anything_away() {
     let circumstances = |address: Option<&str>| Circumstances {
         address: address.map(|text| text.parse().unwrap()),
         now: Stamp(0),
+        clock: ClockTime(0),
         mfa: false,
         token_created: Stamp(0),
     };

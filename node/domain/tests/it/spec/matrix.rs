@@ -243,7 +243,7 @@ fn the_right_to_one_thing_below_a_prefix_counts_where_the_row_of_an_operation_sa
         let replay::Asked::All(rights) = replay::Asked::of(&asked.decision.events[0]) else { continue };
         let state = &asked.world.state;
         let token = state.token(&asked.world.credential("kim")).unwrap();
-        let asking = Asking { token, address: None, now: state.stamp(), vault: None };
+        let asking = Asking::at(token, state.stamp());
         assert_eq!(rights.iter().all(|right| right.is_held(state, &asking)), was_allowed, "{}: {rights:?}", operation.word());
     }
 }

@@ -78,7 +78,7 @@ fn nothing_is_planned_approved_shown_or_applied_while_either_side_is_sealed() {
         let world = world.when("bob", approve(id)).and(done(seal(place)));
         let asking = |world: &World, who: &str| {
             let token = world.state.token_by_accessor(&world.accessor(who)).unwrap().clone();
-            let asking = Asking { token: &token, address: None, now: world.now, vault: None };
+            let asking = Asking::at(&token, world.now);
             let plan = world.state.guard().promotions.plan(id).unwrap();
             world.state.may_see_promotion(&asking, plan)
         };
@@ -146,7 +146,7 @@ fn a_token_bound_to_environments_reaches_no_other_one_whatever_its_policies_say(
         assert!(asked.rejection().is_violation(), "{}", asked.rejection());
     }
     let token = elsewhere.world.state.token_by_accessor(&elsewhere.world.accessor("ana")).unwrap();
-    let asking = Asking { token, address: None, now: elsewhere.world.now, vault: None };
+    let asking = Asking::at(token, elsewhere.world.now);
     assert!(!elsewhere.world.state.sight(&asking, &environment(HOME)).shows("a"));
     assert!(elsewhere.world.state.sight(&asking, &environment(ELSEWHERE)).shows("a"));
 }

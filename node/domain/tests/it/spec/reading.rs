@@ -168,7 +168,7 @@ fn what_is_shown_of_a_listing_is_what_may_be_listed_by_itself() {
     ]);
     let credential = world.credential("ana");
     let token = world.state.authenticate(Some(&credential), None, world.state.stamp()).unwrap();
-    let asking = Asking { token, address: None, now: world.state.stamp(), vault: None };
+    let asking = Asking::at(token, world.state.stamp());
     for place in ["production", "staging"] {
         let place = environment(place);
         let sight = world.state.sight(&asking, &place);

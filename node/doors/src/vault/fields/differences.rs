@@ -25,7 +25,7 @@ pub(super) fn of(call: &Call, answer: &Answer) -> Vec<String> {
 }
 
 fn lifetime(call: &Call, envelope: &Envelope) -> Option<String> {
-    let now_ms = call.now.as_ms();
+    let now_ms = call.clock.as_ms();
     let of_lease = (!envelope.lease_id.is_empty()).then_some(envelope.lease_seconds);
     let of_secret_id = envelope.data.get("secret_id").and_then(|_| envelope.data["secret_id_ttl"].as_u64());
     let seconds = envelope.auth["lease_duration"].as_u64().or(of_secret_id).or(of_lease).filter(|seconds| *seconds > 0);

@@ -203,7 +203,8 @@ struct Trial {
     told: OnceCell<Vec<String>>,
 }
 
-const CIRCUMSTANCES: Circumstances = Circumstances { address: None, now: Stamp(1), mfa: false, token_created: Stamp(1) };
+const CIRCUMSTANCES: Circumstances =
+    Circumstances { address: None, now: Stamp(1), clock: node_domain::ids::ClockTime(1), mfa: false, token_created: Stamp(1) };
 
 impl Trial {
     fn draw(dice: &mut Dice) -> Option<Trial> {

@@ -100,7 +100,7 @@ fn could_change(vault: &Vault, call: &Call, name: &str) -> bool {
     let ((credential, address), view) = (call.introduction(), vault.door.view());
     let token = credential.and_then(|hash| view.state.token(&hash)).zip(PolicyName::parse(name).ok());
     token.is_some_and(|(token, name)| {
-        let asking = Asking { token, address, now: call.now, vault: None };
+        let asking = Asking { token, address, now: call.now, clock: call.clock, vault: None };
         let may_write = view.state.authorize(&asking, Capability::Policies, None, name.as_str()).is_ok();
         may_write && view.state.could_change(token, &name)
     })

@@ -38,7 +38,7 @@ pub(super) fn with_lease(desk: &Desk<'_>, certificate: &v1::Certificate, data: V
     if !desk.is_leased(&certificate.role) {
         return Answer::data(data);
     }
-    let lease_seconds = certificate.ends_at_ms.saturating_sub(desk.call.now.as_ms()) / 1000;
+    let lease_seconds = certificate.ends_at_ms.saturating_sub(desk.call.clock.as_ms()) / 1000;
     let lease_id = desk.lease(certificate);
     Envelope { data, lease_id, lease_seconds, is_fixed: true, ..Envelope::default() }.into()
 }
@@ -83,7 +83,7 @@ async fn all(desk: &Desk<'_>) -> Result<Vec<v1::Certificate>, Refusal> {
         return desk.vault.recognize(desk.call).await.map(|_| Vec::new());
     }
     let lives = |certificate: &v1::Certificate| {
-        certificate.revoked_at_ms == 0 && certificate.ends_at_ms > desk.call.now.as_ms() && desk.is_leased(&certificate.role)
+        certificate.revoked_at_ms == 0 && certificate.ends_at_ms > desk.call.clock.as_ms() && desk.is_leased(&certificate.role)
     };
     Ok(issuing::all(desk, false).await?.into_iter().filter(lives).collect())
 }
@@ -102,7 +102,7 @@ async fn look_up(desk: &Desk<'_>, lease: &str) -> Result<Answer, Refusal> {
     if certificate.revoked_at_ms > 0 || desk.lease(&certificate) != lease {
         return Err(invalid());
     }
-    Ok(Answer::lease(lease, (certificate.begins_at_ms, certificate.ends_at_ms), false, desk.call.now))
+    Ok(Answer::lease(lease, (certificate.begins_at_ms, certificate.ends_at_ms), false, desk.call.clock.as_stamp()))
 }
 
 async fn revoke(desk: &Desk<'_>, serial: &str) -> Result<(), Refusal> {

@@ -114,7 +114,7 @@ impl Desk<'_> {
         let issuer: &Arc<Issuer> = known.issuer(named).filter(|issuer| self.truncates(issuer))?;
         let usual = role.map_or(0, |role| role.ttl_ms);
         let ttl_ms = if wish.ttl_ms == 0 { usual } else { wish.ttl_ms };
-        let wanted = if wish.ends_at_ms > 0 { wish.ends_at_ms } else { self.call.now.as_ms().saturating_add(ttl_ms) };
+        let wanted = if wish.ends_at_ms > 0 { wish.ends_at_ms } else { self.call.clock.as_ms().saturating_add(ttl_ms) };
         (wanted.saturating_add(MOMENT_MS) > issuer.ends.as_ms()).then(|| wanted.min(issuer.ends.as_ms()))
     }
 

@@ -51,7 +51,7 @@ fn of_path(vault: &Vault, call: &Call, token: &Token, path: &str) -> Vec<&'stati
         return vec!["root"];
     }
     let view = vault.door.view();
-    let asking = Asking { token, address: None, now: view.state.stamp(), vault: None };
+    let asking = Asking { token, address: None, now: view.state.stamp(), clock: call.clock, vault: None };
     // Unlike a request, this path is looked up as it is: a final slash is neither added nor removed.
     let verb = if path.ends_with('/') { Verb::List } else { Verb::Read };
     let (mut request, led) = vault.locate(&call.at(verb, path.trim_start_matches('/')));

@@ -122,7 +122,7 @@ fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) ->
     for (name, value) in [
         ("standby", json!(is_ready != Some(true))),
         ("performance_standby", json!(false)),
-        ("server_time_utc", json!(call.now.as_ms() / 1000)),
+        ("server_time_utc", json!(call.clock.as_ms() / 1000)),
         ("replication_performance_mode", json!("disabled")),
         ("replication_dr_mode", json!("disabled")),
     ] {

@@ -23,7 +23,7 @@ use node_core::engine::sealing::new_token;
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::identity::{FailedBy, Issuer, IssuerKeys, JwtLogin, LoginCommand, MachineLogin, OWN_KEYS, PasswordLogin};
-use node_domain::ids::{Accessor, IdentityName, TokenHash};
+use node_domain::ids::{Accessor, ClockTime, IdentityName, TokenHash};
 use node_domain::operation::Operation;
 use proto::v1;
 use std::sync::Arc;
@@ -120,7 +120,7 @@ impl LoginService {
         let view = self.0.view();
         let Some(issuer) = view.state.identity().issuer(name) else {
             // The leader may know it: then it says so, and this node looks again.
-            let (subject, id, expires) = (String::new(), String::new(), node_domain::ids::Stamp(u64::MAX));
+            let (subject, id, expires) = (String::new(), String::new(), ClockTime(u64::MAX));
             return Ok(Checked::plain(LoginCommand::Jwt(JwtLogin {
                 issuer: name.clone(),
                 version: 0,

@@ -19,7 +19,7 @@ pub(super) struct Bench {
     pub(super) door: Arc<ServiceContext>,
     home: Arc<EnvironmentAbout>,
     pub(super) authority: Arc<Authority>,
-    /// A stamp of the log from after the request came in.
+    /// The date of what is signed: clock time, but not later than the log, which the leader would refuse.
     pub(super) now: Stamp,
     mount: MountTtls,
     mount_settings: BTreeMap<String, String>,
@@ -41,7 +41,8 @@ impl Bench {
         let mount = view.state.mount_ttls(environment, PKI, &format!("{authority}/"));
         let mount_settings = view.state.mount_settings(environment, PKI, &format!("{authority}/")).cloned().unwrap_or_default();
         let authority = view.state.areas().pki.authority(environment, authority).cloned().unwrap_or_default();
-        Ok(Bench { door: door.clone(), home, authority, now: view.state.stamp(), mount, mount_settings })
+        let now = door.authn.clock.now().as_stamp().min(view.state.stamp());
+        Ok(Bench { door: door.clone(), home, authority, now, mount, mount_settings })
     }
 
     /// The settings for certificates that this issuer signs.

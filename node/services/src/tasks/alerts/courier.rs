@@ -13,7 +13,7 @@ use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParam
 use lettre::transport::smtp::extension::ClientId;
 use node_core::network::machine_name;
 use node_domain::guard::{Alert, AlertKind};
-use node_domain::ids::{ClusterId, Stamp};
+use node_domain::ids::{ClusterId, Stamp, Times};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::Sha256;
@@ -76,7 +76,7 @@ fn time_of(stamp: Stamp) -> String {
 }
 
 impl Letter {
-    pub(super) fn of(cluster: &ClusterId, alert: &Alert, url: Option<String>, now: Stamp) -> Letter {
+    pub(super) fn of(cluster: &ClusterId, alert: &Alert, url: Option<String>, times: Times) -> Letter {
         let (cluster, manual) = (storage_crypto::hex::encode(cluster), manual_of(alert.kind, &alert.text));
         let again =
             if alert.count > 1 { format!(", {} times until {}", alert.count, time_of(alert.last)) } else { String::new() };
@@ -106,8 +106,8 @@ impl Letter {
         }
         Letter {
             id: format!("{cluster}-{}", alert.id),
-            sent_ms: now.as_ms(),
-            age: Duration::from_millis(now.as_ms().saturating_sub(alert.first.as_ms())),
+            sent_ms: times.clock.as_ms(),
+            age: Duration::from_millis(times.log.as_ms().saturating_sub(alert.first.as_ms())),
             line: format!("[{}] {}: {}", alert.severity.word(), alert.kind.word(), alert.subject),
             words,
             body,

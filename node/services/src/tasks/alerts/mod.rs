@@ -76,7 +76,7 @@ impl AlertManager {
                 // One alert to each sink that has one due. A sink that takes long holds up no other.
                 let view = self.engine.view();
                 newest = Some(log_unwanted(&view.state, newest));
-                for (sink, alert) in view.state.guard().outbox.due(self.clock.now()) {
+                for (sink, alert) in view.state.guard().outbox.due(self.clock.log_time(&view.state)) {
                     if busy.insert(sink.name.clone()) {
                         under_way.push(self.deliver(sink.clone(), alert.clone()));
                     }
@@ -102,7 +102,8 @@ impl AlertManager {
         let outcome = match live.and_then(|()| Target::open(&self.engine.sealing, &sink)) {
             Ok(target) => {
                 let url = self.http.link(&link::page_of(&alert));
-                let letter = Letter::of(self.engine.view().state.cluster(), &alert, url, self.clock.now());
+                let letter =
+                    Letter::of(self.engine.view().state.cluster(), &alert, url, self.clock.times(&self.engine.view().state));
                 self.courier.deliver(&target, &letter).await
             }
             Err(error) => Err(error),

@@ -25,14 +25,7 @@ impl State {
     /// The steps that the caller could take now: `approve`, `deny`, `withdraw`, `activate`, `end`, `review`.
     #[must_use]
     pub fn break_glass_actions(&self, asking: &Asking<'_>, incident: &Incident) -> Vec<&'static str> {
-        let context = Context {
-            stamp: asking.now,
-            credential: None,
-            address: asking.address,
-            request: [0; 16],
-            fingerprint: 0,
-            vault: None,
-        };
+        let context = Context { address: asking.address, clock: asking.clock, ..Context::at(asking.now) };
         let desk = &Desk { state: self, context: &context, token: &Arc::new(asking.token.clone()) };
         let steps = [
             ("approve", approvals::check_approve(desk, incident).is_ok()),

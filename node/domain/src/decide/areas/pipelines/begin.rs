@@ -41,14 +41,14 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, asked: &BeginRu
             run.id
         )));
     }
-    // A run is forgotten only after this time of the log, whatever the clock of the node that checked the token says.
-    if identity.expires <= now {
+    // A run is forgotten only after this time, whatever the clock of the node that checked the token says.
+    if identity.expires <= context.clock {
         return Err(Rejection::NotLoggedIn("the identity token has expired".to_owned()));
     }
     if asked.heartbeat_ms != 0 && asked.heartbeat_ms < limits::PIPELINE_TTL_MS_MIN {
         return Err(Rejection::invalid("the heartbeat timeout must be at least 1 second"));
     }
-    let replaces = make_room(state, pipeline, now)?;
+    let replaces = make_room(state, pipeline, context)?;
     let (id, token) = (state.revision.0 + 1, token(pipeline, asked, now));
     let run = Run {
         id,
@@ -68,17 +68,17 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, asked: &BeginRu
 }
 
 /// The run to forget, if there is no room for another. It must be over, and its identity token must have expired.
-fn make_room(state: &State, pipeline: &Pipeline, now: Stamp) -> Result<Option<u64>, Rejection> {
+fn make_room(state: &State, pipeline: &Pipeline, context: &Context) -> Result<Option<u64>, Rejection> {
     let (known, name) = (&state.areas.pipelines, &pipeline.name);
     let most = limits::PIPELINE_OPEN_RUNS_MAX;
-    if state.has_logins(&pipeline.principal(), most, now) {
+    if state.has_logins(&pipeline.principal(), most, context.stamp) {
         return Err(Rejection::Limit(format!("pipeline {name} has reached the limit of {most} running or held runs: end some")));
     }
     let most = limits::PIPELINE_RUNS_MAX;
     if known.runs().len() < most {
         return Ok(None);
     }
-    let oldest = known.runs().find(|run| run.revoked.is_some() && run.identity.expires <= now);
+    let oldest = known.runs().find(|run| run.revoked.is_some() && run.identity.expires <= context.retention);
     let full =
         || Rejection::Limit(format!("the limit of {most} runs with unexpired identity tokens is reached: try again later"));
     Ok(Some(oldest.ok_or_else(full)?.id))

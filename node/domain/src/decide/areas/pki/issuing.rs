@@ -18,8 +18,8 @@ pub(super) fn made(event: PkiEvent, record: Revision) -> Decided {
 
 /// The node has held the certificate against the role that it knew. It is held against the newest one here, by the same rules.
 pub(super) fn issue(desk: &Desk<'_>, on: PkiTarget, known: &Authority, issuing: &Issuing) -> Decided {
-    let now = desk.context.stamp;
-    if issuing.now > now || issuing.now.plus_ms(limits::PKI_MAKING_MS_MAX) < now {
+    let off_us = issuing.now.0.abs_diff(desk.context.clock.0);
+    if issuing.now > desk.context.stamp || off_us > limits::PKI_MAKING_MS_MAX * 1000 {
         return Err(Rejection::invalid("issuing the certificate took too long: try again"));
     }
     let role = role_of(known, issuing)?;

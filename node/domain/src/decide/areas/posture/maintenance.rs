@@ -10,7 +10,7 @@ use crate::ids::Stamp;
 use crate::rejection::Rejection;
 
 pub(super) fn announce(desk: &Desk<'_>, text: &str, (starts, duration_ms): (Stamp, u64), when: &str) -> Decided {
-    let (known, now, text) = (&desk.state.areas.posture, desk.context.stamp, text.trim());
+    let (known, now, text) = (&desk.state.areas.posture, desk.context.clock.as_stamp(), text.trim());
     if text.is_empty() || text.len() > WINDOW_TEXT_BYTES_MAX || text.contains(char::is_control) {
         return Err(Rejection::invalid(format!("describe the maintenance in one line of at most {WINDOW_TEXT_BYTES_MAX} bytes")));
     }
@@ -25,14 +25,16 @@ pub(super) fn announce(desk: &Desk<'_>, text: &str, (starts, duration_ms): (Stam
         return Err(Rejection::Limit(format!("the limit of {WINDOWS_MAX} maintenance windows is reached: cancel one")));
     }
     let is_full = known.windows().count() >= WINDOWS_MAX;
-    let obsolete = known.windows().filter(|window| window.ends <= now || (is_full && window.is_cancelled));
+    let ended_by = if is_full { now } else { desk.context.retention.as_stamp() };
+    let obsolete = known.windows().filter(|window| window.ends <= ended_by || (is_full && window.is_cancelled));
     let window = MaintenanceWindow { id: desk.seq(0).0, text: text.to_owned(), starts, ends, is_cancelled: false };
     let answer = Answer::Written { version: window.id, expires: None };
     Ok((records(desk, ("announced", when), window, obsolete.map(|window| window.id).collect()), answer))
 }
 
 pub(super) fn cancel(desk: &Desk<'_>, id: u64) -> Decided {
-    let window = desk.state.areas.posture.window(id).filter(|window| !window.is_cancelled && window.ends > desk.context.stamp);
+    let window =
+        desk.state.areas.posture.window(id).filter(|window| !window.is_cancelled && window.ends > desk.context.clock.as_stamp());
     let window = window.ok_or_else(|| Rejection::not_found("planned maintenance", id))?;
     Ok((
         records(desk, ("cancelled", &id.to_string()), MaintenanceWindow { is_cancelled: true, ..window.clone() }, Vec::new()),

@@ -14,7 +14,7 @@ fn grpc_and_rest_never_allow_more_than_the_vault_api() {
     for (one, two) in lines.iter().enumerate().flat_map(|(at, one)| lines[at..].iter().map(move |two| (one, two))) {
         let world = world.clone().when_unchecked("root", put_acl(acl_policy("one", &[*one, *two])));
         let token = world.state.token(&world.credential("ana")).unwrap();
-        let asking = Asking { token, address: None, now: world.now, vault: None };
+        let asking = Asking::at(token, world.now);
         for (word, name) in ["read", "create", "update", "delete"].into_iter().flat_map(|word| [(word, "app/db"), (word, "x/db")])
         {
             let verdict = world.state.judge(&asking, Capability::parse(word).unwrap(), Some(&environment("production")), name);

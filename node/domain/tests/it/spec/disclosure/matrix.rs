@@ -111,7 +111,7 @@ fn has_left(way: Way, asked: &Asked) -> bool {
         Way::Unwrap => true,
         Way::Scan => {
             let (token, secret) = (state.token(&asked.world.credential("ana")).unwrap(), asked.world.secret(SECRET));
-            let asking = Asking { token, address: None, now: *now, vault: None };
+            let asking = Asking::at(token, *now);
             state.scan_clearance(&asking, &environment(HOME), (&secret, &secret.versions[0])).is_some()
         }
         _ => is_recorded(asked),

@@ -400,7 +400,7 @@ fn who_promotes_without_reading_is_told_no_more_of_the_plans_of_others() {
     let plan = world.state.guard().promotions.plans().next().unwrap();
     let sees = |who: &str| {
         let token = world.state.token(&world.credential(who)).unwrap();
-        let asking = node_domain::policy::Asking { token, address: None, now: world.now, vault: None };
+        let asking = node_domain::policy::Asking::at(token, world.now);
         assert!(world.state.may_see_promotion(&asking, plan), "{who}");
         world.state.may_see_difference(&asking, plan, &plan.items[0])
     };

@@ -44,7 +44,7 @@ fn logs_in_at(issuer: &'static str, name: &'static str, roles: &'static [&'stati
         let token = world.draw_hash();
         world.hold(name, token);
         let version = world.state.identity().issuer(&called(issuer)).map_or(0, |issuer| issuer.version);
-        let expires = world.now.plus_ms(30_000);
+        let expires = world.now.plus_ms(30_000).as_clock_time();
         let person = JwtLogin { issuer: called(issuer), version, subject: name.into(), id: String::new(), expires, token };
         let roles = roles.iter().map(|role| called(role)).collect();
         let login = DirectoryLogin { person, groups: vec!["ops".to_owned()], roles, uses: 2, is_bare: true };

@@ -64,7 +64,7 @@ fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
 fn reports(at: &'static str, groups: Option<&'static [&'static str]>) -> Request {
     Box::new(move |world| {
         let (token, version) = (world.draw_hash(), world.state.identity().issuer(&called(at)).unwrap().version);
-        let expires = world.now.plus_ms(30_000);
+        let expires = world.now.plus_ms(30_000).as_clock_time();
         let login = JwtLogin { issuer: called(at), version, subject: "ana".into(), id: String::new(), expires, token };
         world.establish_as("nobody", Command::Login(Box::new(LoginCommand::Jwt(login))));
         world.hold("ana", token);

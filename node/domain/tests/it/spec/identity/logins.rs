@@ -233,7 +233,7 @@ fn certificate_for(names: &[&str], common_name: &'static str, lasts_ms: u64) -> 
             names,
             common_name: common_name.to_owned(),
             fingerprint: [9; 32],
-            not_after: world.now.plus_ms(lasts_ms),
+            not_after: world.now.plus_ms(lasts_ms).as_clock_time(),
             token,
         };
         Command::Login(Box::new(LoginCommand::Certificate(login)))
@@ -327,7 +327,7 @@ fn jwt(version: Option<u64>, lasts_ms: u64) -> Request {
             version: version.unwrap_or(issuer),
             subject: "repo:org/app".into(),
             id: "1".into(),
-            expires: world.now.plus_ms(lasts_ms),
+            expires: world.now.plus_ms(lasts_ms).as_clock_time(),
             token,
         };
         Command::Login(Box::new(LoginCommand::Jwt(login)))

@@ -214,7 +214,7 @@ samples! {
             names: vec!["ci.example.org".into()],
             common_name: String::new(),
             fingerprint: [4; 32],
-            not_after: world.now.plus_ms(DAY_MS),
+            not_after: world.now.plus_ms(DAY_MS).as_clock_time(),
             token: world.draw_hash(),
         })))
     })),
@@ -225,7 +225,7 @@ samples! {
             version: world.state.identity().issuer(&called("github")).unwrap().version,
             subject: "repo:org/app".into(),
             id: String::new(),
-            expires: world.now.plus_ms(DAY_MS),
+            expires: world.now.plus_ms(DAY_MS).as_clock_time(),
             token: world.draw_hash(),
         })))
     })),

@@ -256,7 +256,7 @@ fn is_told_fields(asked: &Asked, who: &str) -> bool {
     let state = &asked.world.state;
     let token = state.token(&asked.world.credential(who)).unwrap();
     let plan = state.guard().promotions.plans().next_back().unwrap();
-    state.may_see_difference(&Asking { token, address: None, now: state.stamp(), vault: None }, plan, newest_item(asked))
+    state.may_see_difference(&Asking::at(token, state.stamp()), plan, newest_item(asked))
 }
 
 /// As the sample of the operation, where the door found fields that differ.

@@ -162,7 +162,7 @@ fn jwt_login(world: &mut World, holder: &str, issuer: &str, subject: String) -> 
     let (issuer, token) = (called(issuer), world.draw_hash());
     world.hold(holder, token);
     let version = world.state.identity().issuer(&issuer).unwrap().version;
-    JwtLogin { issuer, version, subject, id: String::new(), expires: world.now.plus_ms(30_000), token }
+    JwtLogin { issuer, version, subject, id: String::new(), expires: world.now.plus_ms(30_000).as_clock_time(), token }
 }
 
 fn provided(login: LoginCommand, report: ProviderReport) -> Command {

@@ -18,7 +18,7 @@ fn run() -> Arc<Run> {
         id: 57,
         pipeline: name("shop"),
         environment: environment(HOME),
-        identity: IdentityToken { digest: [5; 16], expires: Stamp(3) },
+        identity: IdentityToken { digest: [5; 16], expires: Stamp(3).as_clock_time() },
         job: Job { repository, git_ref, commit, actor, ci_run, attempt, ci_job },
         token: Accessor([3; 12]),
         begins: Stamp(1),

@@ -106,7 +106,7 @@ pub(super) fn begin(identity: u8) -> Request {
 fn begin_with(identity: u8, change: impl FnOnce(&mut BeginRun) + 'static) -> Request {
     Box::new(move |world| {
         let version = world.state.areas().pipelines.get(&name("shop")).map_or(0, |pipeline| pipeline.version);
-        let identity = IdentityToken { digest: [identity; 16], expires: world.now.plus_ms(5 * MINUTE_MS) };
+        let identity = IdentityToken { digest: [identity; 16], expires: world.now.plus_ms(5 * MINUTE_MS).as_clock_time() };
         let job = Job { repository: "acme/shop".into(), ..Job::default() };
         let mut asked =
             BeginRun { pipeline: name("shop"), version, verdict: Ok((identity, job)), heartbeat_ms: 0, token: world.draw_hash() };

@@ -104,7 +104,7 @@ fn after_its_proposal_is_stored_every_operation_that_was_used_is_still_allowed()
         let rules = History(world.clone(), requests).proposal("of-eve").unwrap();
         let world = world.and(done(put_policy("of-eve", rules)));
         let token = world.state.token(&world.credential("eve")).unwrap();
-        let asking = Asking { token, address: None, now: world.now, vault: None };
+        let asking = Asking::at(token, world.now);
         let held = |(capability, _): &&(Capability, &str)| world.state.judge(&asking, *capability, None, "").is_allowed();
         assert!(Capability::ALL.iter().filter(held).count() < Capability::ALL.len() / 2, "{}", operation.word());
         broken.extend(world.when("eve", Box::new(|_| same)).answer.err().map(|why| format!("{}: {why}", operation.word())));

@@ -90,7 +90,7 @@ async fn begin(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, 
         role,
         redirect,
         client: client(&call.text("client_nonce")?.unwrap_or_default(), &hash),
-        at: call.now.as_ms() / 1000,
+        at: call.clock.as_ms() / 1000,
         id: uuid::Uuid::new_v4(),
     };
     let (own_name, scopes) = (about.text("oidc_client_id")?.unwrap_or_default(), said.texts("oidc_scopes")?.unwrap_or_default());
@@ -112,7 +112,7 @@ async fn end(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Re
     let failed = |why: &str| Refusal::bad(format!("{FAILED} {why}"));
     let hash = |text: &str| vault.door.sealing.token_hash(text);
     let state = call.text("state")?.unwrap_or_default();
-    let begun = Begun::read(&state, call.now, &hash).filter(|begun| begun.mount == mount.path);
+    let begun = Begun::read(&state, call.clock, &hash).filter(|begun| begun.mount == mount.path);
     let begun = begun.ok_or_else(|| failed("Expired or missing OAuth state."))?;
     let stored = role_names::stored(vault, mount, &begun.role);
     let kept_at = format!("{}/{stored}", mount.path);

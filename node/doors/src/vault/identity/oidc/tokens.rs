@@ -35,7 +35,7 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Answe
     let token = view.state.token(&vault.door.sealing.token_hash(call.token.trim()));
     let entity = token.and_then(|token| view.state.entity_of(token));
     let (entity, _) = entity.ok_or_else(|| bad("no entity associated with the request's token".to_owned()))?;
-    let (now, ttl) = (call.now.as_ms() / 1000, role.ttl_seconds.min(settings.verification_seconds));
+    let (now, ttl) = (call.clock.as_ms() / 1000, role.ttl_seconds.min(settings.verification_seconds));
     let known = &view.state.areas().entities;
     // It may have been written as a secret, where nothing checks it.
     template::check(&template).map_err(bad)?;
@@ -110,7 +110,7 @@ async fn checked(vault: &Vault, call: &Call, token: &str, client: &str) -> Resul
         return Ok(Err("unable to validate the token signature".to_owned()));
     }
     let is_for_client = client.is_empty() || claims.get("aud").is_some_and(|audience| audience == client);
-    let is_of_today = claims.get("exp").and_then(Value::as_u64).is_some_and(|end| call.now.as_ms() / 1000 < end);
+    let is_of_today = claims.get("exp").and_then(Value::as_u64).is_some_and(|end| call.clock.as_ms() / 1000 < end);
     if !is_for_client || !is_of_today || claims.get("iss") != Some(&json!(issuer(vault)?)) {
         return Ok(Err("error validating claims: the token has expired, or has another issuer or audience".to_owned()));
     }
