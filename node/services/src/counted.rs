@@ -42,6 +42,7 @@ pub const fn histogram(name: &'static str, labels: &'static str, about: &'static
 /// counted somewhere and missing here. What a release has had stays.
 const METRICS: &[Metric] = &[
     counter("holdfast_operations_total", "operation, refused", "Requests that were decided, by operation; refused: yes or no"),
+    counter("holdfast_denials_total", "", "Those refused for lack of authentication or permission"),
     histogram(
         "holdfast_operation_seconds",
         "operation",

@@ -364,9 +364,14 @@ tests:
       - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
       - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
       - { series: 'holdfast_operations_total{job="holdfast",instance="node1",operation="secret.read",refused="yes"}', values: '0+300x60' }
+      - { series: 'holdfast_denials_total{job="holdfast",instance="node1"}', values: '0x20 0+300x39' }
     promql_expr_test:
+      # Until here, permitted reads have found nothing.
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
         exp_samples: [{ labels: '{alertname="HoldfastRefusals"}', value: 1 }]
   - name: many strangers
     interval: 1m

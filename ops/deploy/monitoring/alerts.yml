@@ -122,7 +122,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} refuses {{ $value | humanize }} requests a second because of rate limits"
+          summary: "{{ $labels.job }} denies {{ $value | humanize }} requests a second because of rate limits"
           manual: operate/alerts.md#a-caller-exceeds-a-rate-limit
       - alert: HoldfastConnectionsRefused
         expr: increase(holdfast_connections_refused_total[10m]) > 0
@@ -242,11 +242,11 @@ groups:
           summary: "Alerts of {{ $labels.job }} cannot be delivered to a sink"
           manual: operate/alerts.md#alerts-do-not-arrive
       - alert: HoldfastRefusals
-        expr: sum by (job) (rate(holdfast_operations_total{refused="yes"}[5m])) > 1
+        expr: sum by (job) (rate(holdfast_denials_total[5m])) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} refuses {{ $value | humanize }} requests a second"
+          summary: "{{ $labels.job }} denies {{ $value | humanize }} requests a second"
           manual: operate/alerts.md#many-denied-requests
       - alert: HoldfastStrangers
         expr: sum by (job) (rate(holdfast_refusals_unrecorded_total[5m])) > 1

@@ -4,6 +4,7 @@ use crate::areas::AreaEvent;
 use crate::areas::protection::{ProtectionEvent, Restriction};
 use crate::decide::FOUNDER;
 use crate::event::Event;
+use crate::guard::network_of;
 use crate::ids::{PrincipalName, Stamp};
 use crate::operation::{Effect, Operation};
 use crate::rejection::Rejection;
@@ -11,10 +12,6 @@ use ipnet::IpNet;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use proto_record::source::Source;
-
-/// Addresses count as one network if they share so many bits. Providers and clouds move clients within such a range.
-const IPV4_PREFIX: u8 = 16;
-const IPV6_PREFIX: u8 = 48;
 
 /// One record of an authenticated principal.
 pub(super) struct Access<'a> {
@@ -94,8 +91,7 @@ impl<'a> Access<'a> {
     }
 
     pub(super) fn network(&self) -> Option<IpNet> {
-        let address = self.source.address()?;
-        IpNet::new(address, if address.is_ipv4() { IPV4_PREFIX } else { IPV6_PREFIX }).ok().map(|network| network.trunc())
+        self.source.address().map(network_of)
     }
 }
 

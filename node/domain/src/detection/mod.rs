@@ -9,6 +9,7 @@ mod alarm;
 mod counter;
 mod habits;
 mod principal;
+mod replicas;
 mod secret;
 mod seen;
 mod table;
@@ -19,6 +20,7 @@ use access::{Access, AccessKind};
 use alarm::{Alarm, Evaluation};
 use principal::Profile;
 use proto_record::leaf::Leaf;
+use replicas::{Repetition, Replicas};
 use secret::SecretActivity;
 use seen::SeenFilter;
 use table::{Table, key_of};
@@ -36,6 +38,7 @@ pub struct Detector {
     /// How many principals have used each network.
     networks: Table<u32>,
     seen: SeenFilter,
+    replicas: Replicas,
     /// Only a replay has these. A running cluster keeps them in its state.
     counts: ReadCounts,
 }
@@ -87,9 +90,10 @@ impl Detector {
         if !access.is_break_glass {
             let is_stored = matches!(access.kind, AccessKind::Read | AccessKind::Write);
             let is_first = is_stored && self.seen.insert(key, leaf.secret, access.now);
-            profile.observe(&mut evaluation, is_first, &mut self.networks);
+            let repetition = if access.kind == AccessKind::Read { self.replicas.observe(key, &access) } else { Repetition::No };
+            profile.observe(&mut evaluation, is_first, repetition, &mut self.networks);
             if access.is_about_secret() {
-                self.secrets.entry(key_of((leaf.environment, leaf.subject))).observe(&mut evaluation, key);
+                self.secrets.entry(key_of((leaf.environment, leaf.subject))).observe(&mut evaluation, key, repetition);
             }
         }
         if access.kind == AccessKind::Read && evaluation.is_on(RuleKind::Canary) && self.settings.is_canary(SecretId(leaf.secret))
@@ -121,7 +125,12 @@ impl Detector {
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         let profiles = self.principals.count() * size_of::<Profile>() + self.secrets.count() * size_of::<SecretActivity>();
-        profiles + self.principals.slot_bytes() + self.secrets.slot_bytes() + self.networks.slot_bytes() + seen::BYTES
+        profiles
+            + self.principals.slot_bytes()
+            + self.secrets.slot_bytes()
+            + self.networks.slot_bytes()
+            + seen::BYTES
+            + self.replicas.memory_bytes()
     }
 
     fn with_rules(settings: &Protection, rules: Vec<Rule>) -> Detector {
@@ -132,6 +141,7 @@ impl Detector {
             secrets: Table::default(),
             networks: Table::default(),
             seen: SeenFilter::default(),
+            replicas: Replicas::default(),
             counts: ReadCounts::default(),
         }
     }

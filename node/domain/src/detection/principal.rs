@@ -6,6 +6,7 @@ use super::access::AccessKind;
 use super::alarm::{Alarm, Evaluation};
 use super::counter::{Baseline, Counter};
 use super::habits::{Hours, Networks, hour_of};
+use super::replicas::Repetition;
 use super::table::{Table, key_of};
 use crate::areas::protection::{Rule, RuleKind};
 use crate::ids::Stamp;
@@ -17,6 +18,9 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 pub(super) struct Profile {
     /// 0 until its first record.
     first_seen: Stamp,
+    /// The stamps of its last denial and its last read. The records of one request share their stamp.
+    last_denial: Stamp,
+    last_read: Stamp,
     denials: Counter,
     violations: Counter,
     reads: Baseline,
@@ -31,18 +35,29 @@ pub(super) struct Profile {
 
 impl Profile {
     /// `is_first`: the principal has neither read nor written this secret before. `users` has the number of principals of each network.
-    pub(super) fn observe(&mut self, evaluation: &mut Evaluation<'_>, is_first: bool, users: &mut Table<u32>) {
+    pub(super) fn observe(
+        &mut self,
+        evaluation: &mut Evaluation<'_>,
+        is_first: bool,
+        repetition: Repetition,
+        users: &mut Table<u32>,
+    ) {
         let access = evaluation.access;
         if self.first_seen == Stamp(0) {
             (self.first_seen, self.last_moved) = (access.now, access.now);
         }
-        if matches!(access.kind, AccessKind::Denial | AccessKind::Violation) {
+        if matches!(access.kind, AccessKind::Denial | AccessKind::Violation) && self.last_denial != access.now {
+            self.last_denial = access.now;
             self.count_denial(evaluation);
         }
         self.check_network(evaluation, users);
         if access.kind == AccessKind::Read {
-            self.check_baseline(evaluation, RuleKind::Volume);
-            self.check_hour(evaluation);
+            let is_new_request = std::mem::replace(&mut self.last_read, access.now) != access.now;
+            // Replicas with one token behind one address look like one client, so a repeated bulk read counts once.
+            if repetition == Repetition::No || (repetition == Repetition::BySameClient && is_new_request) {
+                self.check_baseline(evaluation, RuleKind::Volume);
+                self.check_hour(evaluation);
+            }
             if is_first {
                 self.check_baseline(evaluation, RuleKind::NewSecrets);
             }

@@ -5,13 +5,17 @@ use proto_time::duration::single_unit;
 use super::access::AccessKind;
 use super::alarm::{Alarm, Evaluation};
 use super::counter::Counter;
-use crate::areas::protection::RuleKind;
+use super::replicas::Repetition;
+use crate::areas::protection::{Finding, RuleKind};
 
 /// The recent accesses to one path.
 #[derive(Default)]
 pub(super) struct SecretActivity {
     failures: Tally,
+    /// Replicas count as one.
     reads: Tally,
+    /// All reads, from the first one by a replica on.
+    with_replicas: Option<Box<(Counter, Alarm)>>,
 }
 
 /// A count, and which principal dominates it (by Boyer and Moore's majority vote).
@@ -26,7 +30,35 @@ struct Tally {
 
 impl SecretActivity {
     /// `principal` is the key of the record's actor.
-    pub(super) fn observe(&mut self, evaluation: &mut Evaluation<'_>, principal: u64) {
+    pub(super) fn observe(&mut self, evaluation: &mut Evaluation<'_>, principal: u64, repetition: Repetition) {
+        let (access, kind, before) = (evaluation.access, RuleKind::SecretReads, evaluation.findings.len());
+        if repetition == Repetition::ByReplica {
+            self.with_replicas.get_or_insert_with(|| Box::new((self.reads.counter, Alarm::default())));
+        } else {
+            self.count(evaluation, principal);
+        }
+        let Some((counter, alarm)) = self.with_replicas.as_deref_mut() else { return };
+        if access.kind != AccessKind::Read || evaluation.is_silenced(kind) {
+            return;
+        }
+        let rule = evaluation.rule(kind);
+        let count = counter.add(access.now, rule.window_ms);
+        // A record has one finding for each rule.
+        if count <= rule.threshold || evaluation.findings.len() > before {
+            return;
+        }
+        let (environment, path) = access.place();
+        let raised = evaluation.raise(kind, alarm, |rule| {
+            let (window, threshold) = (single_unit(rule.window_ms), rule.threshold);
+            let start = Finding::WITH_REPLICAS;
+            format!("{start}{count} reads within {window} exceed the threshold of {threshold} for {environment}:{path}")
+        });
+        if let Some(finding) = raised {
+            (finding.subject, finding.principal) = (format!("{environment}:{path}"), None);
+        }
+    }
+
+    fn count(&mut self, evaluation: &mut Evaluation<'_>, principal: u64) {
         let access = evaluation.access;
         let (kind, tally, what) = match access.kind {
             AccessKind::Read => (RuleKind::SecretReads, &mut self.reads, "reads"),

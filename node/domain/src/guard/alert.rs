@@ -3,7 +3,7 @@
 use super::sink::Sink;
 use crate::ids::{PrincipalName, SinkName, Stamp};
 use crate::limits;
-use crate::operation::CONTROLS_LEVEL;
+use crate::operation::{CONTROLS_LEVEL, MAINTENANCE_LEVEL};
 use crate::record::{At, Digest};
 use crate::rejection::Rejection;
 use crate::words::words;
@@ -219,18 +219,20 @@ impl Outbox {
         (now < alert.first.plus_ms(limits::ALERT_REPEAT_MS)).then_some(alert)
     }
 
-    /// What each sink should be handed next at `now`: the alert that failed least often, of those the oldest.
+    /// What each sink should be handed next at `now`: the alert that failed least often, of those the most severe, then the oldest.
     pub fn due(&self, now: Stamp) -> impl Iterator<Item = (&Arc<Sink>, &Arc<Alert>)> {
         let ready = self.sinks.values().filter(move |sink| sink.resumes <= now);
         ready.filter_map(|sink| {
             let owed = self.alerts.values().filter(|alert| alert.owed.contains(&sink.name));
-            owed.min_by_key(|alert| (alert.attempts, alert.id)).map(|alert| (sink, alert))
+            owed.min_by_key(|alert| (alert.attempts, Reverse(alert.severity), alert.id)).map(|alert| (sink, alert))
         })
     }
 
     pub(super) fn raise(&mut self, raised: (AlertKind, Severity, &str, &str), at: &At<'_>, digest: &mut Digest) {
         let (kind, severity, subject, text) = raised;
-        if let Some(id) = self.repeated(kind, subject, at.stamp).map(|alert| alert.id) {
+        // A higher severity is a new alert: it has other sinks and another text, and receivers discard an id that they have seen.
+        let is_repetition = |alert: &&Arc<Alert>| severity <= alert.severity || at.level < MAINTENANCE_LEVEL;
+        if let Some(id) = self.repeated(kind, subject, at.stamp).filter(is_repetition).map(|alert| alert.id) {
             self.change(id, digest, |alert| {
                 alert.count += 1;
                 alert.last = at.stamp;
@@ -241,7 +243,13 @@ impl Outbox {
         if self.alerts.len() >= limits::ALERTS_MAX {
             self.drop_one(at.level, digest);
         }
-        let owed = self.sinks_for(kind, severity).map(|sink| sink.name.clone()).collect();
+        let owed: Vec<SinkName> = self.sinks_for(kind, severity).map(|sink| sink.name.clone()).collect();
+        if at.level >= MAINTENANCE_LEVEL && severity > Severity::Note {
+            // A sink may have recovered during its back-off.
+            for name in &owed {
+                self.change_sink(name, digest, |sink| sink.resumes = sink.resumes.min(at.stamp));
+            }
+        }
         self.insert(
             Alert {
                 id: at.seq.0,

@@ -4,11 +4,15 @@ use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::record::Digest;
 use imbl::OrdMap;
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::sync::Arc;
 
 const ROW: u8 = 67;
+/// Addresses count as one network if they share so many bits. Providers and clouds move clients within such a range.
+const IPV4_PREFIX: u8 = 16;
+const IPV6_PREFIX: u8 = 48;
 
 /// Where one principal came from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +23,25 @@ pub struct KnownAddresses {
     pub addresses: Vec<IpAddr>,
     /// When the newest was added.
     pub changed: Stamp,
+}
+
+impl KnownAddresses {
+    /// Whether a request from `address` is worth a record.
+    ///
+    /// A principal with a full list has replicas or changing addresses, which would push each other out. Only a new network is recorded
+    /// for it, and at most one for each alert.
+    pub(crate) fn is_new(&self, address: IpAddr, now: Stamp) -> bool {
+        if self.addresses.len() < limits::KNOWN_ADDRESSES_MAX {
+            return !self.addresses.contains(&address);
+        }
+        let network = network_of(address);
+        self.changed.plus_ms(limits::ALERT_REPEAT_MS) <= now && !self.addresses.iter().any(|known| network.contains(known))
+    }
+}
+
+/// The range within which a client's address ordinarily changes.
+pub(crate) fn network_of(address: IpAddr) -> IpNet {
+    IpNet::new(address, if address.is_ipv4() { IPV4_PREFIX } else { IPV6_PREFIX }).expect("the prefix fits the address").trunc()
 }
 
 /// All that is remembered. Invariant: at most `limits::KNOWN_PRINCIPALS_MAX`.

@@ -15,6 +15,7 @@ mod state;
 pub use alert::{Alert, AlertCounts, AlertKind, Outbox, Severity};
 pub use command::{GuardAnswer, GuardCommand, GuardUpkeep};
 pub use event::GuardEvent;
+pub(crate) use known::network_of;
 pub use known::{Known, KnownAddresses};
 pub use manual::{manual_section, with_manual};
 pub use promotion::{Difference, DifferenceKind, Promotion, PromotionItem, PromotionState, Promotions};

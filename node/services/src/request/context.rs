@@ -337,6 +337,9 @@ impl ServiceContext {
         metrics::histogram!("holdfast_operation_seconds", "operation" => operation.word()).record(began.elapsed());
         metrics::counter!("holdfast_operations_total", "operation" => operation.word(), "refused" => if decided.answer.is_ok() { "no" } else { "yes" })
             .increment(1);
+        if decided.answer.as_ref().is_err_and(Rejection::is_denial) {
+            metrics::counter!("holdfast_denials_total").increment(1);
+        }
         if caller.is_early && matches!(decided.answer, Err(Rejection::NotAuthenticated)) {
             return Err(Refused::unavailable(NOT_JOINED));
         }

@@ -35,6 +35,15 @@ pub struct Escalation {
 }
 
 impl Finding {
+    /// How the text begins if a threshold is exceeded by all replicas together. The struct is stored, so it can get no field for that.
+    pub(crate) const WITH_REPLICAS: &str = "counting every replica, ";
+
+    /// Whether it only says that a secret has many readers, which needs nobody's action.
+    #[must_use]
+    pub fn is_informational(&self) -> bool {
+        self.rule == RuleKind::SecretReads && self.text.starts_with(Finding::WITH_REPLICAS)
+    }
+
     /// Findings on the journal are reported in this order.
     #[must_use]
     pub fn position(&self) -> (u64, RuleKind) {

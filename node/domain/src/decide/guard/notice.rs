@@ -4,8 +4,10 @@ use crate::decide::Context;
 use crate::decide::areas::{credentials, people};
 use crate::event::Event;
 use crate::guard::{AlertKind, GuardEvent, Severity};
+use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
+use crate::operation::{MAINTENANCE_LEVEL, Operation};
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
@@ -17,7 +19,7 @@ use std::collections::HashMap;
 pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, text: impl Into<String>) -> Option<Event> {
     let subject = limits::cut(printable(subject), limits::ALERT_SUBJECT_BYTES_MAX);
     let repeated = state.guard.outbox.repeated(kind, &subject, state.stamp);
-    if repeated.is_some_and(|alert| alert.count >= limits::ALERT_COUNT_MAX) {
+    if repeated.is_some_and(|alert| alert.count >= limits::ALERT_COUNT_MAX && alert.severity >= severity) {
         return None;
     }
     let text = limits::cut(printable(&text.into()), limits::ALERT_TEXT_BYTES_MAX);
@@ -42,8 +44,8 @@ pub(crate) struct Recent {
 }
 
 impl Recent {
-    /// Counts denials; `true` when they have become a burst just now.
-    fn denied(&mut self, who: &str, now: Stamp, count: u32) -> bool {
+    /// Counts a denied request; `true` when they have become a burst just now.
+    fn denied(&mut self, who: &str, now: Stamp) -> bool {
         let expired = |since: Stamp| now >= since.plus_ms(limits::BURST_WINDOW_MS);
         if self.denials.len() >= limits::BURST_PRINCIPALS_MAX && !self.denials.contains_key(who) {
             self.denials.retain(|_, (since, _)| !expired(*since));
@@ -55,9 +57,8 @@ impl Recent {
         if expired(*since) {
             (*since, *denied) = (now, 0);
         }
-        let before = *denied;
-        *denied = before.saturating_add(count);
-        before < limits::BURST_DENIALS && *denied >= limits::BURST_DENIALS
+        *denied = denied.saturating_add(1);
+        *denied == limits::BURST_DENIALS
     }
 }
 
@@ -70,23 +71,23 @@ pub(crate) fn of_decision(
     events: &[Event],
 ) -> Vec<Event> {
     let mut noticed = Vec::new();
-    let mut denials = 0;
+    let mut is_denied = false;
     for event in events {
         noticed.extend(super::noteworthy::of_event(state, context, token, event));
         if let (Event::Identity(event), Some(token)) = (event, token) {
             noticed.extend(credentials::accompanying_records(state, token, event, context.stamp));
             noticed.extend(people::role_record(state, token, event, context.stamp));
         }
-        let Event::Refused { rejection, .. } = event else { continue };
-        denials += u32::from(rejection.is_denial());
-        let raised = of_rejection(state, token, rejection);
+        let Event::Refused { operation, rejection, .. } = event else { continue };
+        is_denied |= rejection.is_denial();
+        let raised = of_rejection(state, context.stamp, token, *operation, rejection);
         noticed.extend(raised.filter(|raised| !noticed.iter().any(|known| concerns_same(known, raised))));
     }
-    if denials > 0 {
-        noticed.extend(of_denials(state, context, token, recent, denials));
+    if is_denied {
+        noticed.extend(of_denials(state, context, token, recent));
     }
     if let (Some(token), Some(address)) = (token, context.address) {
-        noticed.extend(of_address(state, &token.principal, address));
+        noticed.extend(of_address(state, &token.principal, address, context.stamp));
     }
     noticed
 }
@@ -102,12 +103,17 @@ fn concerns_same(one: &Event, other: &Event) -> bool {
     }
 }
 
-fn of_rejection(state: &State, token: Option<&Token>, rejection: &Rejection) -> Option<Event> {
+fn of_rejection(state: &State, now: Stamp, token: Option<&Token>, operation: Operation, rejection: &Rejection) -> Option<Event> {
     match rejection {
         Rejection::Violation { principal, subject, environment, .. } => {
             let concerns = format!("{principal} in {environment}");
             let text = format!("{principal} tried to access {subject} in {environment}, an environment that it has no access to");
-            alert(state, AlertKind::Violation, Severity::Critical, &concerns, text)
+            let earlier = state.guard.outbox.repeated(AlertKind::Violation, &concerns, now);
+            let is_persistent = earlier.is_some_and(|alert| alert.count + 1 >= u64::from(limits::BURST_DENIALS));
+            // Below this level, a note would keep a later critical alert from its sinks.
+            let is_note =
+                state.members().level() >= MAINTENANCE_LEVEL && !is_persistent && is_likely_mistake(state, token, operation);
+            alert(state, AlertKind::Violation, if is_note { Severity::Note } else { Severity::Critical }, &concerns, text)
         }
         Rejection::Throttled { what, .. } => {
             let who = token.map_or("an unauthenticated client", |token| token.principal.as_str());
@@ -116,19 +122,28 @@ fn of_rejection(state: &State, token: Option<&Token>, rejection: &Rejection) -> 
         Rejection::AgainstRule { path, environment, rule, .. } => {
             let who = token.map_or("somebody", |token| token.principal.as_str());
             let text = format!("{who} tried to put a value at {environment}:{path} that rule {rule} refuses");
-            alert(state, AlertKind::Governance, Severity::Warning, &format!("{who}: rule {rule}"), text)
+            alert(state, AlertKind::Governance, Severity::Note, &format!("{who}: rule {rule}"), text)
         }
         _ => None,
     }
 }
 
-fn of_denials(state: &State, context: &Context, token: Option<&Token>, recent: &mut Recent, denials: u32) -> Option<Event> {
+/// People mistype environments, and a listing asks for no value. A program that asks for one is misconfigured, or its token is stolen.
+fn is_likely_mistake(state: &State, token: Option<&Token>, operation: Operation) -> bool {
+    match token.and_then(|token| state.identity.login_source(&token.principal)) {
+        Some(LoginSource::User(_)) => true,
+        Some(LoginSource::Issuer(issuer)) if state.identifies_people(issuer) => true,
+        _ => operation == Operation::SecretList,
+    }
+}
+
+fn of_denials(state: &State, context: &Context, token: Option<&Token>, recent: &mut Recent) -> Option<Event> {
     let who = match (token, context.address) {
         (Some(token), _) => token.principal.to_string(),
         (None, Some(address)) => format!("address {address}"),
         (None, None) => "an unauthenticated client".to_owned(),
     };
-    if !recent.denied(&who, context.stamp, denials) {
+    if !recent.denied(&who, context.stamp) {
         return None;
     }
     let text = format!("{who} was denied {} times or more within a minute", limits::BURST_DENIALS);
@@ -136,9 +151,9 @@ fn of_denials(state: &State, context: &Context, token: Option<&Token>, recent: &
 }
 
 /// An address that the principal never came from before is remembered, and told of where it is not the first one.
-fn of_address(state: &State, principal: &PrincipalName, address: std::net::IpAddr) -> Vec<Event> {
+fn of_address(state: &State, principal: &PrincipalName, address: std::net::IpAddr, now: Stamp) -> Vec<Event> {
     let known = state.guard.known.of(principal);
-    if known.is_some_and(|known| known.addresses.contains(&address)) {
+    if known.is_some_and(|known| !known.is_new(address, now)) {
         return Vec::new();
     }
     let mut events = vec![Event::Guard(GuardEvent::AddressSeen { principal: principal.clone(), address })];

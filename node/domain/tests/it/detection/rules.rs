@@ -79,6 +79,38 @@ fn fifteen_hundred_reads_of_a_new_principal_are_found_and_then_learned() {
 }
 
 #[test]
+fn replicas_count_as_one_but_a_loop_among_them_is_found() {
+    let (mut journal, morning) = (established(20), 10 * DAY + 9 * HOUR);
+    for pod in 0..30 {
+        journal.read(morning + pod * 30, ("ana", &format!("1/10.1.7.{pod}")), 1..=45);
+    }
+    assert_eq!(journal.news(), NOTHING);
+    journal.read(morning + 15 * MINUTE, ("ana", "1/10.1.7.3"), usual(400));
+    assert_eq!(journal.news(), ["volume ana"]);
+}
+
+#[test]
+fn distinct_secrets_count_however_many_clients_share_the_work() {
+    let mut journal = established(20);
+    for client in 0..40 {
+        journal.read(10 * DAY + 9 * HOUR + client, ("ana", &format!("1/10.1.7.{client}")), (1..=10).map(|at| client * 10 + at));
+    }
+    assert_eq!(journal.news(), ["new-secrets ana", "volume ana"]);
+}
+
+#[test]
+fn a_secret_that_many_replicas_poll_is_reported_for_information_until_one_of_them_loops() {
+    let mut journal = Journal::new(&[]);
+    for second in 0..HOUR {
+        journal.read(second, ("ana", &format!("1/10.1.7.{}", second % 200)), [1]);
+    }
+    journal.read(HOUR, ANA, [1; 1_001]);
+    let found: Vec<_> =
+        journal.findings.iter().map(|finding| (finding.is_informational(), finding.principal.is_some())).collect();
+    assert_eq!(found, [(true, false), (false, true)]);
+}
+
+#[test]
 fn secrets_are_new_unless_the_principal_has_read_or_written_them() {
     let (mut journal, morning) = (established(5), 10 * DAY + 9 * HOUR);
     journal.add_all(morning, ANA, 100..200, (Operation::SecretPut, Outcome::Done, &[]));

@@ -22,6 +22,12 @@ const OVERLAP_MS: u64 = 60 * 1000;
 /// The records for a finding. `first` is the number that the first of them will have.
 pub(super) fn to_finding(state: &State, now: Stamp, first: u64, finding: Finding) -> Vec<Event> {
     let (known, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
+    if finding.is_informational() {
+        let subject = format!("{} by replicas: {}", finding.rule.word(), finding.subject);
+        let raised = alert(state, AlertKind::Anomaly, Severity::Note, &subject, finding.text.as_str());
+        let detected = recorded(ProtectionEvent::Detected { finding: Arc::new(finding), escalation: None });
+        return std::iter::once(detected).chain(raised).collect();
+    }
     let plan = Plan::new(state, now, first + 1, &finding, &rule.actions);
     let kind = if finding.rule == RuleKind::Canary { AlertKind::Canary } else { AlertKind::Anomaly };
     let is_critical = !plan.measures.is_empty() || finding.rule.is_decided_with_read();

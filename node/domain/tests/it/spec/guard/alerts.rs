@@ -110,14 +110,22 @@ fn the_first_address_of_a_principal_is_remembered_and_the_next_one_is_told_of() 
 }
 
 #[test]
-fn addresses_remembered_of_one_principal_are_bounded_and_the_oldest_is_forgotten() {
+fn replicas_beyond_the_remembered_addresses_write_no_extra_records_and_a_new_network_is_still_reported() {
     let mut world = given([granted("ana", "read", "*"), added("a", 1)]);
-    for last in 0..=limits::KNOWN_ADDRESSES_MAX {
+    for last in 0..limits::KNOWN_ADDRESSES_MAX {
         world = world.when_from(&format!("192.0.2.{last}"), "ana", read("a")).world;
     }
+    world = world.and(later_ms(limits::ALERT_REPEAT_MS));
+    for last in 0..30 {
+        world =
+            world.when_from(&format!("192.0.2.{last}"), "ana", read("a")).recording(["secret.read production a v1 done"]).world;
+    }
+    world = world.when_from("198.51.100.7", "ana", read("a")).world;
+    assert_eq!(newest(&world).text, "ana connected from 198.51.100.7 for the first time");
     let known = world.state.guard().known.of(&principal("ana")).unwrap();
     assert_eq!(known.addresses.len(), limits::KNOWN_ADDRESSES_MAX);
     assert!(!known.addresses.contains(&"192.0.2.0".parse().unwrap()));
+    world.when_from("203.0.113.7", "ana", read("a")).recording(["secret.read production a v1 done"]);
 }
 
 #[test]
@@ -276,4 +284,42 @@ fn new_sinks_and_routing_wait_until_every_node_can_read_them() {
         let rejection = given([]).when("root", request).rejection().to_string();
         assert!(rejection.contains("feature level"), "{rejection}");
     }
+}
+
+fn with_sinks() -> World {
+    let level = crate::spec::members::all_understand(node_domain::operation::MAINTENANCE_LEVEL);
+    given([level, done(sink("chat", Severity::Warning)), done(sink("pager", Severity::Critical))])
+}
+
+fn raised(world: World, severity: Severity) -> World {
+    let raise = GuardUpkeep::Raise { kind: AlertKind::Node, severity, subject: "disk".into(), text: severity.word().into() };
+    world.when("nobody", upkeep(raise)).then_is_done()
+}
+
+#[test]
+fn a_rising_severity_reaches_every_sink_although_the_warning_was_delivered_and_acknowledged() {
+    let world = raised(with_sinks(), Severity::Warning);
+    let id = newest(&world).id;
+    let asked = world.when("nobody", delivered(id, "chat")).when("root", guard(GuardCommand::Acknowledge { alert: id }));
+    let world = raised(asked.then_is_done(), Severity::Critical);
+    assert_eq!(owed(&world), ["chat", "pager"]);
+    assert_eq!((newest(&world).text.as_str(), newest(&world).acknowledged), ("critical", None));
+    let world = raised(raised(world, Severity::Warning), Severity::Critical);
+    assert_eq!(alerts(&world), ["node warning disk ×1", "node critical disk ×3"], "flapping pages once");
+}
+
+#[test]
+fn during_an_upgrade_a_rising_severity_counts_up_as_on_older_nodes() {
+    assert_eq!(alerts(&raised(raised(given([]), Severity::Warning), Severity::Critical)), ["node critical disk ×2"]);
+}
+
+#[test]
+fn a_new_critical_alert_waits_neither_for_a_back_off_nor_for_a_backlog() {
+    let world = raised(with_sinks().when("root", test_alert(Severity::Warning)).then_is_done(), Severity::Warning);
+    let id = newest(&world).id;
+    let world = raised(world.when("nobody", attempted(id, "chat")).then_is_done(), Severity::Warning);
+    assert!(due(&world).is_empty(), "a repetition does not end the back-off");
+    let world = raised(world, Severity::Critical).and(later_ms(1));
+    let id = newest(&world).id;
+    assert_eq!(due(&world), [format!("chat {id}"), format!("pager {id}")]);
 }
