@@ -9,6 +9,7 @@
 pub mod areas;
 pub mod batch;
 mod cached;
+pub mod capacity;
 pub mod command;
 pub mod decide;
 mod dense_map;

@@ -105,8 +105,8 @@ pub const REPLAYED_RECORDS_MAX: usize = 100_000;
 pub const REPLAYED_CHANGES_MAX: usize = 1_000;
 /// Most versions of one environment's key at once; older ones are retired when nothing is sealed by them any more.
 pub const ENVIRONMENT_KEYS_MAX: usize = 16;
-/// Most versions of the system's key.
-pub const SYSTEM_KEYS_MAX: usize = 64;
+/// Most versions of the system's key. None is ever retired, so this allows a daily rotation for eleven years.
+pub const SYSTEM_KEYS_MAX: usize = 4096;
 /// Longest wrapped key, in bytes.
 pub const WRAPPED_KEY_BYTES_MAX: usize = 256;
 /// Most values rewrapped by one record.
@@ -360,6 +360,12 @@ const _: () = {
     assert!(PAGE_ENTRIES_DEFAULT <= PAGE_ENTRIES_MAX);
     assert!(POLICY_RULES_MAX <= COMPILED_RULES_MAX, "one largest policy must be ready to be asked");
 };
+
+/// The part of a shared limit that one holder can fill. The rest is reserved for small holders.
+#[must_use]
+pub const fn unreserved(total: usize) -> usize {
+    total - total / 5
+}
 
 /// The start of `text` that is no longer than `bytes_max`, cut between characters.
 #[must_use]

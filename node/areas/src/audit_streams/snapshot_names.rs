@@ -45,6 +45,10 @@ impl NamesService {
                 return Err(Rejection::Limit(why).into());
             }
             store.put_name(&new).await.map_err(unavailable)?;
+            let (used, max) = (names.len() + 1, limits::SNAPSHOT_NAMES_MAX);
+            if node_domain::capacity::is_near(used, max) {
+                caller.warn(format!("{used} of {max} snapshot names are in use: remove some with `holdfast snapshot unpin`"));
+            }
         }
         Ok(show(new))
     }

@@ -2,6 +2,7 @@
 
 mod entity_service;
 mod group_service;
+mod idle_task;
 mod metrics;
 mod names;
 mod requests;
@@ -28,7 +29,7 @@ impl Feature for Entities {
     }
 
     fn tasks(&self) -> Vec<BackgroundTask> {
-        vec![Box::pin(metrics::update_gauges(self.0.clone()))]
+        vec![Box::pin(metrics::update_gauges(self.0.clone())), Box::pin(idle_task::run(self.0.clone()))]
     }
 
     fn grpc_routes(&self, routes: Routes) -> Routes {

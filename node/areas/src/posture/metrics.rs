@@ -12,6 +12,8 @@ pub(super) const METRICS: &[Metric] = &[
     gauge("holdfast_posture_findings", "severity", "Findings that the last completed PDCA cycle left"),
     gauge("holdfast_pdca_tasks", "state", "Tasks of the last completed PDCA cycle"),
     gauge("holdfast_pdca_last_cycle_timestamp_seconds", "", "When the last PDCA cycle was completed"),
+    gauge("holdfast_capacity_used", "cap", "Use of a limit that can fill up, by its fullest holder"),
+    gauge("holdfast_capacity_limit", "cap", "The use at which requests are refused"),
 ];
 
 pub(super) fn set_counts(counts: Counts) {

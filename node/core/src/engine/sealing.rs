@@ -118,6 +118,11 @@ impl Sealing {
         self.learned.read().root
     }
 
+    /// How many versions of the root key this node's keyring has.
+    pub fn root_version_count(&self) -> usize {
+        self.ring.read().versions().count()
+    }
+
     /// The key of snapshots under a version of the root key, which every node of the cluster opens.
     pub(crate) fn snapshot_key(&self, root: u32) -> Option<Key> {
         self.ring.read().snapshot_key(root, &self.cluster)

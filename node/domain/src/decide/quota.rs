@@ -53,7 +53,7 @@ impl Quota {
 
     /// For things of which one holder may rightly have most. The last fifth is reserved for holders with less than 2 % of the total.
     const fn with_reserve(what: &'static str, total: usize, advice: &'static str) -> Quota {
-        Quota { what, total, share: total / 50, unreserved: total - total / 5, advice }
+        Quota { what, total, share: total / 50, unreserved: limits::unreserved(total), advice }
     }
 
     /// Refuses one more for `holder`, who has `held` of the `used` ones.

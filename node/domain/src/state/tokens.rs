@@ -74,13 +74,6 @@ impl State {
         self.families.get(accessor).map_or(0, OrdSet::len)
     }
 
-    /// Principals with at least `least` tokens of logins, ended ones among them, and how many each has.
-    #[must_use]
-    pub fn crowded_logins(&self, least: usize) -> Vec<(PrincipalName, usize)> {
-        let crowded = self.logins.iter().filter(|(_, theirs)| theirs.len() >= least);
-        crowded.map(|(principal, theirs)| (principal.clone(), theirs.len())).collect()
-    }
-
     /// Whether at least `most` tokens that came of logins of this principal count at `now`.
     pub(crate) fn has_logins(&self, principal: &PrincipalName, most: usize, now: Stamp) -> bool {
         // Every login asks this: they are looked at one by one only where there are enough of them.

@@ -20,7 +20,7 @@ const EVERYWHERE: [&str; 2] = ["default", "root"];
 
 /// The kind of entries for namespaces, by the name of their environment. Not every namespace has one.
 pub(super) const ENTRIES: &str = "namespaces";
-/// Setting of a namespace: it was deleted. Its empty environment remains, hidden from Vault clients.
+/// Setting of a namespace: it was deleted. If its environment remains, that is hidden from Vault clients.
 pub(super) const DELETED: &str = "deleted";
 
 impl Vault {

@@ -1,4 +1,4 @@
-//! Has people know before it hurts: a disk that fills up, a clock that is wrong, snapshots that are gone, a machine that never logs out.
+//! Has people know before it hurts: a disk that fills up, a clock that is wrong, snapshots that are gone.
 //!
 //! Each node speaks of itself; the leader of what the cluster shares. An alert is raised once while its cause lasts, and names its page in
 //! the manual. What is seen at one look alone raises none.
@@ -7,8 +7,8 @@ use crate::health::{Grade, Health};
 use node_core::backups::{BackupError, Saving};
 use node_core::concern::Concern;
 use node_core::engine::Engine;
+use node_domain::State;
 use node_domain::guard::{AlertKind, Severity};
-use node_domain::{State, limits};
 use raft::Replica;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,8 +23,6 @@ const SNAPSHOTS_LOOK: Duration = Duration::from_secs(600);
 const SNAPSHOTS_WAIT: Duration = Duration::from_secs(60);
 /// After so long every node sees a new file in a directory that they share, in milliseconds: NFS remembers what was there for a minute.
 const SEEN_MS: u64 = 5 * 60 * 1000;
-/// Somebody is told at this share of the logins that one principal may have.
-const LOGINS_TOLD: usize = limits::OWN_LOGINS_MAX / 5 * 4;
 /// Indicators of health that nobody else raises an alert for, each with its section of the manual.
 const INDICATORS: [(&str, &str); 3] = [
     ("seals", "alerts.md#a-kms-key-does-not-open-the-seal"),
@@ -53,9 +51,6 @@ pub async fn watch(watch: Watch) {
         let mut concerns = of_node(&watch.health, engine.node_id).await;
         if watch.replica.leads() {
             concerns.extend(of_standbys(&watch.health).await);
-            // There may be a million who have logged in.
-            let own = view.clone();
-            concerns.extend(raft::offload(move || of_logins(&own.state)).await.unwrap_or_default());
         }
         if Instant::now() >= snapshots_due && engine.check_live().is_ok() {
             vanished = of_snapshots(&watch.saving, watch.replica.leads()).await;
@@ -96,22 +91,6 @@ async fn of_standbys(health: &Health) -> Option<Concern> {
         text: indicator.in_full(),
         manual: "alerts.md#a-standby-is-out-of-sync",
     })
-}
-
-/// Who will soon be locked out because it logs in for each run and never logs out.
-fn of_logins(state: &State) -> Vec<Concern> {
-    let most = limits::OWN_LOGINS_MAX;
-    let crowded = state.crowded_logins(LOGINS_TOLD).into_iter();
-    let concern = |(principal, count)| Concern {
-        kind: AlertKind::Throttled,
-        severity: Severity::Warning,
-        subject: format!("logins of {principal}"),
-        text: format!(
-            "{principal} has {count} active login tokens, and the limit is {most}: it should log out, or use a shorter TTL"
-        ),
-        manual: "alerts.md#logins-near-their-limit",
-    };
-    crowded.map(concern).collect()
 }
 
 /// What is wrong with the place of snapshots, as this node reaches it: a directory may be mounted on some nodes only.
@@ -189,7 +168,6 @@ mod tests {
         let sections: Vec<String> = titles.map(|title| format!("alerts.md#{}", title.to_lowercase().replace(' ', "-"))).collect();
         let named = INDICATORS.map(|(_, section)| section).into_iter();
         let others = [
-            "alerts.md#logins-near-their-limit",
             "alerts.md#snapshots-are-gone",
             "alerts.md#snapshots-fail-or-are-late",
             "alerts.md#a-node-is-down",

@@ -35,6 +35,13 @@ pub enum Change {
 pub enum EntitiesUpkeep {
     Meet(Meeting),
     SyncGroups(GroupSync),
+    /// Removes those of these CI identities from an external group that are still idle.
+    RemoveIdleMembers {
+        group: EntityId,
+        members: Vec<EntityId>,
+    },
+    /// Deletes those of these CI identities that are still idle.
+    DeleteIdle(Vec<EntityId>),
 }
 
 /// What an identity provider reported at a login.
@@ -88,6 +95,8 @@ impl Described for EntitiesUpkeep {
         match self {
             EntitiesUpkeep::Meet(meeting) => (Operation::EntityMet, String::new(), meeting.principal.to_string()),
             EntitiesUpkeep::SyncGroups(sync) => (Operation::GroupSync, String::new(), sync.principal.to_string()),
+            EntitiesUpkeep::RemoveIdleMembers { .. } => (Operation::GroupSync, String::new(), String::new()),
+            EntitiesUpkeep::DeleteIdle(_) => (Operation::EntityDelete, String::new(), String::new()),
         }
     }
 }

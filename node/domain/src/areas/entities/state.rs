@@ -222,9 +222,12 @@ impl Entities {
     /// When one of them does not fit.
     pub(crate) fn change(&mut self, changes: &[Change], stamp: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
         changes.iter().try_for_each(|change| match change {
-            Change::Drop(id) => self.remove(*id, digest).map(drop).ok_or("its entry does not exist"),
+            Change::Drop(id) => self.remove(*id, 0, digest).map(drop).ok_or("its entry does not exist"),
             Change::Put(entry) => {
-                let known = self.remove(entry.id, digest);
+                // A login appends one member to a group of thousands, whose index entries can stay.
+                let old = self.entry(entry.id).map(|known| known.needed()).unwrap_or_default();
+                let kept = if entry.needed().starts_with(&old) { old.len() } else { 0 };
+                let known = self.remove(entry.id, kept, digest);
                 if entry.version != known.as_ref().map_or(1, |known| known.version + 1) {
                     return Err("its entry is of another version");
                 }
@@ -234,15 +237,16 @@ impl Entities {
                 let created = known.map_or(stamp, |known| known.created);
                 let entry = Arc::new(Entry { created, updated: stamp, ..Entry::clone(entry) });
                 digest.add(Self::ROWS, &*entry);
-                self.insert(entry);
+                self.insert(entry, kept);
                 Ok(())
             }
         })
     }
 
-    fn insert(&mut self, entry: Arc<Entry>) {
+    /// The first `kept` entries that it needs are indexed already.
+    fn insert(&mut self, entry: Arc<Entry>, kept: usize) {
         self.keys.extend(entry.keys().into_iter().map(|key| (key, entry.id)));
-        for needed in entry.needed() {
+        for needed in entry.needed().into_iter().skip(kept) {
             self.needing.entry(needed).or_default().insert(entry.id);
         }
         self.disabled += usize::from(entry.entity().is_some_and(|entity| entity.disabled));
@@ -250,14 +254,15 @@ impl Entities {
         self.generation = Arc::new(());
     }
 
-    fn remove(&mut self, id: EntityId, digest: &mut Digest) -> Option<Arc<Entry>> {
+    /// The first `kept` entries that it needs stay indexed.
+    fn remove(&mut self, id: EntityId, kept: usize, digest: &mut Digest) -> Option<Arc<Entry>> {
         let entry = self.entries.remove(&id)?;
         self.generation = Arc::new(());
         digest.subtract(Self::ROWS, &*entry);
         for key in entry.keys() {
             self.keys.remove(&key);
         }
-        for needed in entry.needed() {
+        for needed in entry.needed().into_iter().skip(kept) {
             if let Some(needing) = self.needing.get_mut(&needed) {
                 needing.remove(&id);
                 if needing.is_empty() {
@@ -288,7 +293,7 @@ impl Area for Entities {
     }
 
     fn take(&mut self, row: Arc<Entry>) {
-        self.insert(row);
+        self.insert(row, 0);
     }
 
     fn new_names<'a>(&self, _event: &'a EntitiesEvent) -> Vec<&'a str> {

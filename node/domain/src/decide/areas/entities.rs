@@ -4,6 +4,7 @@
 //! Nobody gives more than he has: what an entity gains by a change, its own policies and those of its groups, is given as a token is.
 
 mod external_groups;
+mod idle;
 mod issuers;
 mod logins;
 mod named;
@@ -48,6 +49,8 @@ pub(super) fn upkeep(state: &State, context: &Context, upkeep: &EntitiesUpkeep) 
     match upkeep {
         EntitiesUpkeep::Meet(meeting) => logins::upkeep(state, context, meeting),
         EntitiesUpkeep::SyncGroups(sync) => external_groups::upkeep(state, context, sync),
+        EntitiesUpkeep::RemoveIdleMembers { group, members } => idle::remove_members(state, context, *group, members),
+        EntitiesUpkeep::DeleteIdle(entities) => idle::delete(state, context, entities),
     }
 }
 

@@ -21,6 +21,7 @@ mod restrictions;
 mod usage;
 
 pub(super) use cleanup::upkeep;
+pub(crate) use requests::is_finished;
 pub(in crate::decide) use requests::open_root_review;
 pub(in crate::decide) use restrictions::{check_effects, check_report_has_room};
 pub(crate) use usage::{accompanying_records, tagged_source};

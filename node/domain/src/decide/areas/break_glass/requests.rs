@@ -178,7 +178,7 @@ fn is_recent_and_unused(known: &Incident, now: Stamp) -> bool {
     known.grant.is_none() && now < known.request.requested.plus_ms(limits::BREAK_GLASS_PENDING_MS)
 }
 
-fn is_finished(state: &State, known: &Incident, now: Stamp) -> bool {
+pub(crate) fn is_finished(state: &State, known: &Incident, now: Stamp) -> bool {
     // Its wrappings last until the planned end of the grant, and are refused only as long as the request is known.
     let has_wrappings =
         known.request.kind == RequestKind::Access && known.grant.as_ref().is_some_and(|grant| grant.ends > Some(now));

@@ -119,6 +119,6 @@ pub(super) fn remove_stale_members(before: &Entities, after: &Entities, changes:
         .collect()
 }
 
-fn with_members((entry, group): Owned<'_, Group>, entities: impl IntoIterator<Item = EntityId>) -> Change {
+pub(super) fn with_members((entry, group): Owned<'_, Group>, entities: impl IntoIterator<Item = EntityId>) -> Change {
     Change::update(entry, About::Group(Group { entities: entities.into_iter().collect(), ..group.clone() }))
 }

@@ -4,6 +4,7 @@
 //! `may_use_name`.
 
 use super::external_groups::reported_groups;
+use super::idle::note_login;
 use super::logins::met;
 use super::{changed, changed_event};
 use crate::areas::entities::{Alias, Change, EntityId, Meeting, Owned};
@@ -33,7 +34,10 @@ impl AuthenticatedUser<'_> {
         let groups = statement.attributes.groups.as_ref();
         let reported = reported_groups(state, self.issuer, groups.into_iter().flatten().chain(&statement.local_groups));
         self.check_not_evading(state)?;
-        let planned = self.plan_link(state, !reported.is_empty())?;
+        let mut planned = self.plan_link(state, !reported.is_empty())?;
+        if planned.is_empty() {
+            planned.extend(note_login(state, self.principal, context.stamp));
+        }
         let (link, linked) = match changed(known, &planned, context) {
             Ok(linked) => (planned, linked),
             // A full table locks out only those whose groups could deny them something.

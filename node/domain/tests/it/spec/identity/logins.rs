@@ -172,8 +172,9 @@ fn one_principal_does_not_use_up_the_tokens_there_may_be() {
     let world = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     let crowd = a_crowd(&world);
     let world = world.recorded(crowd);
-    let crowded = world.state.crowded_logins(limits::OWN_LOGINS_MAX);
-    assert_eq!(crowded.iter().map(|(who, _)| who.as_str()).collect::<Vec<_>>(), ["machine/ci"], "somebody is told in time");
+    let cap = node_domain::capacity::caps().find(|cap| cap.name == "logins").unwrap();
+    let crowded = node_domain::capacity::usage(cap, &world.state, world.now).remove(0);
+    assert_eq!((crowded.holder.as_str(), crowded.severity()), ("machine/ci", Some(node_domain::guard::Severity::Critical)));
     world
         .when("nobody", machine_logs_in(ROLE_ID, [1; 32]))
         .then_refuses("machine/ci has reached the limit of 10000 login tokens: `holdfast machine update ci --policy …` revokes them all; have each run \

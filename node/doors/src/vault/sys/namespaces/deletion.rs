@@ -10,11 +10,12 @@ use crate::vault::mounts::{DATABASE, Mount, PKI, SSH};
 use crate::vault::namespaces::DELETED;
 use crate::vault::paths::to_holdfast;
 use crate::vault::shelf::{HOME, entry, mark};
-use crate::vault::{Vault, auth, database, kv, mounts, pki, quotas, ssh, transit};
+use crate::vault::{Vault, auth, client, database, kv, mounts, pki, quotas, ssh, transit};
 use futures::FutureExt as _;
-use node_domain::operation::ACL_LEVEL;
+use node_domain::operation::{ACL_LEVEL, LIFECYCLE_LEVEL};
 use node_domain::secret::VersionState;
 use node_domain::token::Token;
+use proto::v1;
 use serde_json::Map;
 use std::collections::BTreeSet;
 use uuid::Uuid;
@@ -32,6 +33,13 @@ pub(super) async fn delete(namespace: &Namespace<'_>, call: &Call) -> Result<Ans
     namespace.store(call, entry([(DELETED, mark(true))])).await?;
     // Requests that were under way may have written more.
     purge(vault, outside, environment).await?;
+    if vault.door.view().state.members().level() >= LIFECYCLE_LEVEL {
+        let asked = v1::DeleteEnvironmentRequest { name: environment.to_owned() };
+        // Native objects, such as pipelines, may still need the environment. The namespace is gone either way.
+        if let Err(status) = client!(outside.asker(), environments_client::EnvironmentsClient).delete(asked).await {
+            call.warn(format!("its environment remains until `holdfast env delete {environment}`: {}", status.message()));
+        }
+    }
     Ok(Answer::Nothing)
 }
 

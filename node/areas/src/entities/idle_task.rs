@@ -1,0 +1,18 @@
+//! The leader's task that removes idle CI identities.
+
+use crate::feature::FeatureContext;
+use node_domain::areas::AreaUpkeep;
+use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use std::time::Duration;
+
+const TASK: PeriodicTask =
+    PeriodicTask { name: "idle-identities", period: Duration::from_secs(10), failed: "idle CI identities were not removed" };
+
+pub(super) async fn run(context: FeatureContext) {
+    let FeatureContext { services, replica, clock, .. } = context;
+    run_periodically(services.engine.clone(), replica, TASK, move |_, view| {
+        let steps = view.state.idle_identity_steps(clock.log_time(&view.state));
+        steps.into_iter().take(STEPS_MAX).map(AreaUpkeep::Entities).collect()
+    })
+    .await;
+}

@@ -1,0 +1,120 @@
+//! Idle CI identities lapse. CI systems have a subject for each branch or job, which would fill groups and the table of entities.
+//!
+//! The next login restores a membership, so those lapse freely. It does not restore an entity's id, which policies and other systems may
+//! use, so entities are deleted only when room is needed. People, and whatever an administrator has set, never lapse.
+
+use super::external_groups::with_members;
+use super::{ALL, changed, done};
+use crate::areas::entities::{Change, EntitiesUpkeep, EntityId, Entry};
+use crate::decide::{Context, Decided};
+use crate::ids::{PrincipalName, Stamp};
+use crate::limits;
+use crate::operation::{MAINTENANCE_LEVEL, Operation};
+use crate::rejection::Rejection;
+use crate::state::State;
+use data_encoding::HEXLOWER;
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
+impl State {
+    /// The steps that remove idle CI identities. It may look at every entity and token.
+    #[must_use]
+    pub fn idle_identity_steps(&self, now: Stamp) -> Vec<EntitiesUpkeep> {
+        if self.members().level() < MAINTENANCE_LEVEL {
+            return Vec::new();
+        }
+        let known = &self.areas.entities;
+        // A token that a login has created can outlive it, and has the policies of its entity too.
+        let in_use = LazyCell::new(|| {
+            let valid = self.tokens().filter(|token| !token.login.is_of_its_own() && token.is_valid_at(now));
+            valid.filter_map(|token| self.entity_of(token)).map(|(entry, _)| entry.id).collect::<BTreeSet<_>>()
+        });
+        let mut steps = Vec::new();
+        for group in known.by_name(true, "", "") {
+            let members: Vec<_> = idle_members(self, group, now).into_iter().filter(|id| !in_use.contains(id)).collect();
+            if !members.is_empty() {
+                steps.push(EntitiesUpkeep::RemoveIdleMembers { group: group.id, members });
+            }
+        }
+        if known.count() >= limits::ENTITY_ENTRIES_MAX / 2 {
+            let idle = known.entries().map(|entry| entry.id).filter(|id| is_disposable(self, *id, now) && !in_use.contains(id));
+            let idle: Vec<_> = idle.take(limits::ENTITY_CHANGES_MAX / 2).collect();
+            if !idle.is_empty() {
+                steps.push(EntitiesUpkeep::DeleteIdle(idle));
+            }
+        }
+        steps
+    }
+}
+
+/// Rewrites the alias of a CI identity once a day, so that its date tells the last login.
+pub(super) fn note_login(state: &State, principal: &PrincipalName, now: Stamp) -> Option<Change> {
+    let (entry, _) = state.areas.entities.login_of(principal)?;
+    let is_due = state.members().level() >= MAINTENANCE_LEVEL && entry.updated.plus_ms(limits::LOGIN_NOTED_MS) <= now;
+    (is_due && is_workload(state, principal)).then(|| Change::update(entry, entry.about.clone()))
+}
+
+pub(super) fn remove_members(state: &State, context: &Context, group: EntityId, members: &[EntityId]) -> Decided {
+    let (entry, group) = state.areas.entities.group(group).ok_or_else(no_longer_idle)?;
+    let planned: BTreeSet<_> = members.iter().copied().collect();
+    let idle: BTreeSet<_> = idle_members(state, entry, context.stamp).into_iter().filter(|id| planned.contains(id)).collect();
+    if idle.is_empty() {
+        return Err(no_longer_idle());
+    }
+    let change = with_members((entry, group), group.entities.iter().copied().filter(|id| !idle.contains(id)));
+    done(Operation::GroupSync, &format!("group/{}", group.name), vec![change])
+}
+
+pub(super) fn delete(state: &State, context: &Context, entities: &[EntityId]) -> Decided {
+    let known = &state.areas.entities;
+    let idle = entities.iter().copied().filter(|id| is_disposable(state, *id, context.stamp));
+    let changes: Vec<_> = idle.flat_map(|id| known.needing(id).map(|alias| alias.id).chain([id])).map(Change::Drop).collect();
+    if changes.is_empty() {
+        return Err(no_longer_idle());
+    }
+    changed(known, &changes, context)?;
+    done(Operation::EntityDelete, ALL, changes)
+}
+
+fn idle_members(state: &State, entry: &Entry, now: Stamp) -> Vec<EntityId> {
+    let Some(group) = entry.group().filter(|group| group.is_external) else { return Vec::new() };
+    // A login by a role without a groups claim would not bring a deny rule back.
+    if state.areas.entities.policies_of(entry.id).iter().any(|name| state.has_denials(name)) {
+        return Vec::new();
+    }
+    // With a subject for each job, a group fills within days.
+    let idle_ms = if group.entities.len() >= limits::GROUP_MEMBERS_MAX / 2 { 0 } else { limits::IDENTITY_IDLE_MS };
+    group.entities.iter().copied().filter(|id| is_idle(state, *id, idle_ms, now)).collect()
+}
+
+/// Whether an idle entity is as its first login created it, and in no group.
+fn is_disposable(state: &State, id: EntityId, now: Stamp) -> bool {
+    let known = &state.areas.entities;
+    let Some((entry, entity)) = known.entity(id) else { return false };
+    let is_unchanged = entry.version == 1 && !entity.disabled && entity.policies.is_empty() && entity.metadata.is_empty();
+    let is_first_alias = |other: &Entry| other.alias().is_some() && other.created == entry.created && other.metadata().is_empty();
+    is_unchanged
+        && known.needing(id).all(|other| is_first_alias(other))
+        && is_idle(state, id, limits::IDENTITY_IDLE_MS, now)
+        && entity.name.ends_with(&HEXLOWER.encode(&id.0))
+}
+
+/// Whether only workloads log in as this entity, and none of them has a valid token or has logged in within `idle_ms`.
+fn is_idle(state: &State, entity: EntityId, idle_ms: u64, now: Stamp) -> bool {
+    let mut aliases = state.areas.entities.aliases_of(entity).peekable();
+    aliases.peek().is_some()
+        && aliases.all(|(entry, alias)| {
+            entry.updated.plus_ms(idle_ms) <= now
+                && alias.principals.iter().all(|principal| is_workload(state, principal) && !state.has_logins(principal, 1, now))
+        })
+}
+
+fn is_workload(state: &State, principal: &PrincipalName) -> bool {
+    principal.as_str().starts_with("jwt/")
+        && state.areas.people.profile(principal).is_none()
+        && state.issuer_of(principal).is_none_or(|issuer| !state.identifies_people(issuer))
+}
+
+fn no_longer_idle() -> Rejection {
+    Rejection::invalid("these identities have logged in or were changed meanwhile")
+}
