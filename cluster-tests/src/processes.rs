@@ -281,6 +281,8 @@ impl ProcessCluster {
         // What a test sets comes later, and counts.
         let settings = [SHORT_SEGMENTS].into_iter().chain(self.settings[node].iter().map(String::as_str));
         command.current_dir(self.home(node)).args(arguments).args(node_arguments(&self.home(node), settings));
+        // Parsing the system's trust store takes long in a debug build, and no test reaches a public server.
+        command.env("SSL_CERT_FILE", concat!(env!("CARGO_MANIFEST_DIR"), "/testkit/trust-store.crt")).env_remove("SSL_CERT_DIR");
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         let server = Server::start(format!("node {}", node + 1), command, &self.log(node));
         self.children[node] = Some(server.expect("the server can be run"));

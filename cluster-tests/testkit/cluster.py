@@ -15,6 +15,8 @@ from typing import Any
 
 from .processes import BIN, TIED, free_ports, until
 
+TRUST_STORE = str(Path(__file__).with_name("trust-store.crt"))
+
 
 def node_flags(ids: Iterable[int]) -> list[str]:
     """The flags of `holdfastd kit` for these nodes, with free ports."""
@@ -99,7 +101,9 @@ class Cluster:
         """Starts those of these nodes, or of all, that do not run, without waiting."""
         for node in set(nodes or self.ids) - self.nodes.keys():
             with self.log(node).open("ab") as log:
-                variables = os.environ | self.node_variables.get(node, {})
+                # Parsing the system's trust store takes long in a debug build, and no test reaches a public server.
+                trust = {"SSL_CERT_FILE": self.variables.get("SSL_CERT_FILE", TRUST_STORE), "SSL_CERT_DIR": ""}
+                variables = os.environ | trust | self.node_variables.get(node, {})
                 self.nodes[node] = subprocess.Popen(self.command(node), env=variables, stdout=log, stderr=log)
 
     def start(self) -> None:
