@@ -21,7 +21,7 @@ second_lane=(delivery evidence issuing)
 third_lane=(doctests verify scripts packages alerts scan released newcomer tour compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}" "${third_lane[@]}")
 # The first seven do not fit the time budget. The others need micromamba or Debian unstable, and download several hundred MB.
-optional=(stress drills stores policies browser rustdoc fuzz terraform pipelines mysql kubernetes chart witness grpc manual)
+optional=(stress drills stores policies browser rustdoc fuzz terraform pipelines mysql kubernetes chart buckets witness grpc manual)
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/tools/node-readers/node_modules
@@ -87,6 +87,7 @@ phase_chart() {
     for tool in kubernetes helm; do PATH=$(cluster-tests/testkit/install.sh $tool)/bin:$PATH; done
     PYTHONPATH=cluster-tests logged python3 -B -m unittest discover -s cluster-tests/kubernetes
 }
+phase_buckets() { PYTHONPATH=cluster-tests/recovery logged python3 -B -m unittest discover -v -s cluster-tests/buckets; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$(modules kube_apiserver)"; }
 phase_manual() { partly "the built manual; it needs mdbook or micromamba" ops/manual/build.py; }
 phase_grpc() { partly "the gRPC examples; they need micromamba, npm and Debian" with_grpc_tools; }

@@ -1,0 +1,106 @@
+"""The same backup tests for each object store. `ops/test.sh buckets` runs them."""
+
+import os
+import re
+import subprocess
+from pathlib import Path
+from unittest import mock
+
+from support import Case, testkit, until
+from testkit import buckets
+
+RELEASE = "c2d100c9"
+
+
+class Bucket(Case):
+    server = tool = None
+
+    def setUp(self):
+        super().setUp()
+        if self.tool:
+            done = subprocess.run([testkit.REPOSITORY / "cluster-tests/testkit/install.sh", self.tool], stdout=subprocess.DEVNULL)
+            if done.returncode == 3:
+                self.skipTest(f"NOT CHECKED: backups in {self.tool}; its installer is missing")
+            done.check_returncode()
+        self.store = self.server()
+        self.addCleanup(self.store.remove)
+        self.store.start()
+        self.location, self.variables = self.store.location, self.store.variables
+        self.enterContext(mock.patch.dict(os.environ, self.variables))
+
+
+class Conformance:
+    def test_a_lost_cluster_is_restored_with_its_audit_log(self):
+        live = self.cluster("journal.copy_every_ms=500")
+        # More than one part of an upload.
+        large = [os.urandom(450_000).hex() for _ in range(10)]
+        for number, value in enumerate(large):
+            live.put(f"app/large{number}", value)
+        live.run("snapshot", "save")
+        live.get("app/large0")
+        live.settled(saved=live.put("app/key", "last"))
+        live.run(
+            "snapshot", "verify", self.location, "--seal-file", live.seal / "seal.json", "--seal-key-file", live.seal / "seal.key"
+        )
+        code, report = live.drill(self.location)
+        self.assertEqual(code, 0, report)
+        live.lose()
+        restored = self.restore(live)
+        self.assertEqual((restored.get("app/key"), restored.get("app/large9")), ("last", large[9]))
+        self.assertEqual(len(restored.json("audit", "query", "--operation=secret.read", "--subject=app/large0")["records"]), 1)
+        restored.settled(saved=restored.put("app/key", "after the restore"))
+
+    def test_only_a_takeover_stops_production(self):
+        live = self.cluster()
+        live.settled(saved=live.put("app/key", "first"))
+        trial = self.restore(live)
+        trial.put("app/key", "trial")
+        live.settled(saved=live.put("app/key", "second"))
+        successor = self.restore(live, "--take-over")
+        self.assertEqual(successor.get("app/key"), "second")
+        until("production is fenced", lambda: "superseded" in live.attempt("get", "app/key", "--timeout=2s").stderr, pause=1)
+
+    def test_old_snapshots_are_pruned(self):
+        live = self.cluster()
+        for value in ("first", "second"):
+            live.put("app/key", value)
+            live.run("snapshot", "save")
+        before = set(re.findall(r"[\w-]+\.full\b", live.run("snapshot", "list", "-o", "json")))
+        live.run("snapshot", "prune", "--keep=1")
+        self.assertLess(set(re.findall(r"[\w-]+\.full\b", live.run("snapshot", "list", "-o", "json"))), before)
+        self.assertEqual(self.restore(live, "--test-copy").get("app/key"), "second")
+
+    def test_a_missing_bucket_is_not_an_empty_backup(self):
+        listed = self.cluster().attempt("snapshot", "list", "--from", self.location.replace("backups", "missing"))
+        self.assertNotEqual(listed.returncode, 0)
+        self.assertRegex(listed.stderr, "NoSuchBucket|ContainerNotFound")
+
+
+class Azure(Conformance, Bucket):
+    server, tool = buckets.Azurite, "azurite"
+
+
+class Google(Conformance, Bucket):
+    server = buckets.FakeGoogleStorage
+
+
+class ObjectLock(Conformance, Bucket):
+    server, tool = buckets.MinIO, "minio"
+
+    def test_the_location_of_the_last_release_restores_at_each_step_of_a_rolling_upgrade(self):
+        old = Path(subprocess.check_output([testkit.REPOSITORY / "ops/released/build.sh", RELEASE], text=True).strip())
+        live = self._create(3, f"backup.to={self.location}", programs=old)
+        live.start()
+        live.programs = testkit.BIN
+        for node in (None, *live.ids):
+            if node:
+                live.kill(node)
+                live.launch(node)
+                live.wait()
+                if live.leader() != node:
+                    live.run("cluster", "transfer-leader", str(node))
+            live.settled(saved=live.put("app/key", f"upgraded {node}"))
+            copy = self.restore(live, "--test-copy")
+            self.assertEqual(copy.get("app/key"), f"upgraded {node}")
+            copy.stop()
+        live.run("audit", "verify", "--all-nodes")

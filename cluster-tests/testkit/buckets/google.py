@@ -1,0 +1,123 @@
+"""A fake of Google Cloud Storage's XML API and of the metadata server. Google publishes no emulator of either.
+
+It follows https://cloud.google.com/storage/docs/xml-api/overview: objects have generations, and there is no bulk delete.
+"""
+
+import json
+import threading
+import time
+from email.utils import formatdate
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import cast
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+TOKEN = "test-access-token"
+Answer = tuple[int, bytes, dict[str, str]]
+
+
+class FakeGoogleStorage(ThreadingHTTPServer):
+    location = "gs://backups/holdfast"
+    request_queue_size = 128
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), _Handler)
+        # By name: the generation, which is the time of the write in microseconds, and the contents.
+        self.objects: dict[str, tuple[int, bytes]] = {}
+        self.uploads: dict[str, dict[int, bytes]] = {}
+        self.lock = threading.Lock()
+        address = f"127.0.0.1:{self.server_port}"
+        self.variables = {"HOLDFAST_GCS_ENDPOINT": f"http://{address}", "GCE_METADATA_HOST": address, "GCE_METADATA_IP": address}
+        # Not the login of the developer's gcloud.
+        self.variables |= {"HOME": "/nonexistent", "GOOGLE_APPLICATION_CREDENTIALS": ""}
+
+    def start(self) -> None:
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def remove(self) -> None:
+        self.shutdown()
+        self.server_close()
+
+
+class _Handler(BaseHTTPRequestHandler):
+    @property
+    def store(self) -> FakeGoogleStorage:
+        return cast(FakeGoogleStorage, self.server)
+
+    def do_GET(self) -> None:
+        url, sent = urlsplit(self.path), self.rfile.read(int(self.headers.get("content-length", 0)))
+        with self.store.lock:
+            status, body, headers = self._route(unquote(url.path), dict(parse_qsl(url.query, keep_blank_values=True)), sent)
+        self.send_response(status)
+        for name, value in {"content-length": str(len(body)), **headers}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(b"" if self.command == "HEAD" else body)
+
+    do_HEAD = do_PUT = do_POST = do_DELETE = do_GET
+
+    def log_message(self, format: str, *args: object) -> None:
+        pass
+
+    def _route(self, path: str, query: dict[str, str], sent: bytes) -> Answer:
+        if path.endswith("/service-accounts/default/token") and self.headers["metadata-flavor"] == "Google":
+            return 200, json.dumps({"access_token": TOKEN, "expires_in": 3600}).encode(), {}
+        if self.headers["authorization"] != f"Bearer {TOKEN}":
+            return _error(401, "AuthenticationRequired")
+        bucket, _, name = path[1:].partition("/")
+        if bucket != "backups":
+            return _error(404, "NoSuchBucket")
+        if not name:
+            return self._list(query) if self.command == "GET" else _error(501, "NotImplemented")
+        return self._write(name, query, sent) if self.command in ("PUT", "POST") else self._read_or_delete(name)
+
+    def _write(self, name: str, query: dict[str, str], sent: bytes) -> Answer:
+        generation = time.time_ns() // 1000
+        if "uploads" in query:
+            self.store.uploads[str(generation)] = {}
+            return 200, f"<Result><UploadId>{generation}</UploadId></Result>".encode(), {}
+        if "partNumber" in query:
+            self.store.uploads[query["uploadId"]][int(query["partNumber"])] = sent
+            return 200, b"", _headers(generation)
+        if "uploadId" in query:
+            sent = b"".join(part for _, part in sorted(self.store.uploads.pop(query["uploadId"]).items()))
+        current = str(self.store.objects.get(name, (0, b""))[0])
+        if self.headers.get("x-goog-if-generation-match", current) != current:
+            return _error(412, "PreconditionFailed")
+        self.store.objects[name] = generation, sent
+        return 200, f"<Result><ETag>{generation}</ETag></Result>".encode(), _headers(generation)
+
+    def _read_or_delete(self, name: str) -> Answer:
+        if name not in self.store.objects:
+            return _error(404, "NoSuchKey")
+        if self.command == "DELETE":
+            del self.store.objects[name]
+            return 204, b"", {}
+        generation, contents = self.store.objects[name]
+        if "range" not in self.headers:
+            return 200, contents, _headers(generation)
+        first, last = map(int, self.headers["range"].removeprefix("bytes=").split("-"))
+        part = contents[first : last + 1]
+        return 206, part, _headers(generation) | {"content-range": f"bytes {first}-{first + len(part) - 1}/{len(contents)}"}
+
+    def _list(self, query: dict[str, str]) -> Answer:
+        prefix, text, folders = query.get("prefix", ""), "", set[str]()
+        for name, (generation, contents) in sorted(self.store.objects.items()):
+            if not name.startswith(prefix) or name <= query.get("start-after", ""):
+                continue
+            folder, slash, _ = name.removeprefix(prefix).partition("/")
+            if slash and "delimiter" in query:
+                folders.add(f"<CommonPrefixes><Prefix>{prefix}{folder}/</Prefix></CommonPrefixes>")
+                continue
+            changed = time.strftime("%FT%TZ", time.gmtime(generation / 1e6))
+            text += f"<Contents><Key>{name}</Key><Size>{len(contents)}</Size><LastModified>{changed}</LastModified>"
+            text += f'<ETag>"{generation}"</ETag></Contents>'
+        return 200, f"<ListBucketResult>{text}{''.join(sorted(folders))}</ListBucketResult>".encode(), {}
+
+
+def _headers(generation: int) -> dict[str, str]:
+    changed = formatdate(generation / 1e6, usegmt=True)
+    return {"etag": f'"{generation}"', "x-goog-generation": str(generation), "last-modified": changed}
+
+
+def _error(status: int, code: str) -> Answer:
+    return status, f"<Error><Code>{code}</Code><Message>{code}</Message></Error>".encode(), {}
