@@ -6,7 +6,7 @@ mod members;
 mod owner;
 
 use node_core::ambient::{self, Ambient};
-use node_core::certificates::{Certificates, Left, expires, lacking_purpose};
+use node_core::certificates::{Certificates, Left, Lifetimes, lacking_purpose};
 use node_core::config::Config;
 use node_core::network::{self, check_address};
 use node_core::seal::desk::own_seal;
@@ -243,7 +243,6 @@ fn rights(config: &Config) -> Finding {
 }
 
 fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
-    let renew = "holdfastd kit --out kit --renew, then copy the node's tls/ here; no restart is needed";
     let loaded = match Certificates::load(&config.tls, config.node.id) {
         Ok(loaded) => loaded,
         Err(error) => {
@@ -254,17 +253,23 @@ fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
             return vec![Finding::wrong("certificates", says, mend)];
         }
     };
-    let judge = |(name, left): (&'static str, Left)| match left.days {
-        days if days < 0.0 => Finding::wrong(name, expires(days), format!("if this machine's date is correct: {renew}")),
-        days if left.is_short() => Finding::warning(name, expires(days), renew),
-        days => Finding::good(name, expires(days)),
+    let Lifetimes { certificates, renewal, .. } = loaded.lifetimes(&*ambient.clock);
+    let judge = |(name, left): (&'static str, Left)| {
+        let command = renewal.command(name).unwrap_or_else(|| "renew it with the CA that issued it".to_owned());
+        let (says, renew) =
+            (renewal.describe(name, left), format!("{command}, then copy the node's tls/ here; no restart is needed"));
+        match left.days {
+            days if days < 0.0 => Finding::wrong(name, says, format!("if this machine's date is correct: {renew}")),
+            _ if renewal.is_due(name, left) => Finding::warning(name, says, renew),
+            _ => Finding::good(name, says),
+        }
     };
     let peer = ambient::read("tls.peer_certificate", &config.tls.peer_certificate).unwrap_or_default();
     let lacking = lacking_purpose(&peer).map(|purpose| {
         let says = format!("the certificate is not valid for {purpose}: other nodes refuse it");
         Finding::warning("certificate-peer", says, "have your CA issue it for serverAuth and clientAuth")
     });
-    loaded.lifetimes(&*ambient.clock).certificates.into_iter().map(judge).chain(lacking).collect()
+    certificates.into_iter().map(judge).chain(lacking).collect()
 }
 
 /// Warns where the certificate for clients does not name the host that this node advertises. After a move it may still name the old one.

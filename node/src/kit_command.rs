@@ -1,8 +1,10 @@
 //! `holdfastd kit`.
 
 use crate::{Failure, KitSeal, failed, say};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use node::boot::Ambient;
 use node::kit::{self, NodePlan};
+use node_core::certificates::{CaStep, expires};
 use std::path::Path;
 
 pub(crate) const KIT_EXAMPLES: &str = "Examples:
@@ -20,6 +22,26 @@ Use node ids that the old cluster never had. This prints the restore command:
 
   holdfastd kit --out new --around SEAL_DIRECTORY \\
     --node id=11,zone=a,client=10.0.0.1:7100,peer=10.0.0.1:7200";
+
+// The flags for automatic renewal and for the CA.
+#[derive(clap::Args)]
+pub(crate) struct Lifecycle {
+    /// With --renew: whether the certificates renew themselves until the CA expires (default: as before; on in a new kit)
+    #[arg(long, value_name = "MODE", requires = "renew", value_parser = PossibleValuesParser::new(["on", "off"]).map(|mode| mode == "on"))]
+    #[arg(conflicts_with_all = ["add", "around", "nodes", "seal", "port", "read_nodes", "ids", "replace_ca"])]
+    pub(crate) auto_renew: Option<bool>,
+    /// Replace the cluster's CA without an outage: prepare, switch, then finish. Copy each node's tls/ after every step
+    #[arg(long, value_name = "STEP", value_parser = parse_step)]
+    #[arg(conflicts_with_all = ["add", "around", "nodes", "seal", "port", "read_nodes", "ids", "renew", "names"])]
+    pub(crate) replace_ca: Option<CaStep>,
+}
+
+fn parse_step(text: &str) -> Result<CaStep, &'static str> {
+    [CaStep::Prepare, CaStep::Switch, CaStep::Finish]
+        .into_iter()
+        .find(|step| step.name() == text)
+        .ok_or("use prepare, switch or finish")
+}
 
 pub(crate) fn make_kit(out: &Path, nodes: &[NodePlan], add: bool, around: Option<&Path>, seal: KitSeal) -> Result<(), Failure> {
     if add {
@@ -63,13 +85,52 @@ fn say_how_to_restore(out: &Path, nodes: &[NodePlan]) {
     ));
 }
 
-pub(crate) fn renew_kit(out: &Path, ids: &[u64], names: &[String]) -> Result<(), Failure> {
-    for id in kit::renew_for(out, ids, names).map_err(failed)? {
-        let node = if raft::is_read_node(id) { "each read node".to_owned() } else { format!("node {id}") };
-        let home = kit::node_directory(out, id);
-        say(&format!("{}/tls was renewed: copy it to {node}, which loads it within seconds", home.display()));
+pub(crate) fn renew_kit(out: &Path, ids: &[u64], names: &[String], automatic: Option<bool>) -> Result<(), Failure> {
+    let renewed = kit::renew_for(out, ids, names, automatic).map_err(failed)?;
+    say_what_to_copy(out, &renewed.ids, "was renewed");
+    for path in &renewed.foreign {
+        say(&format!("# {} is from another CA, and was not changed.", path.display()));
+    }
+    if renewed.is_automatic {
+        say("# The new certificates renew themselves.");
+    } else {
+        say("# The new certificates expire in a year. With --auto-renew on, they renew themselves.");
+    }
+    if renewed.ca_days < 365 {
+        say(&format!("# The cluster's CA {}, and --renew does not extend it. Replace it:", expires(renewed.ca_days as f64)));
+        say(&format!("holdfastd kit --out {} --replace-ca prepare", out.display()));
     }
     Ok(())
+}
+
+pub(crate) fn replace_ca(out: &Path, step: CaStep) -> Result<(), Failure> {
+    say_what_to_copy(out, &kit::replace_ca(out, step).map_err(failed)?, "has changed");
+    let out = out.display();
+    let next = match step {
+        CaStep::Prepare => {
+            say(&format!(
+                "# Give every client {out}/ca.pem, which has the old and the new CA. A client without it fails after the next step."
+            ));
+            CaStep::Switch
+        }
+        CaStep::Switch => CaStep::Finish,
+        CaStep::Finish => {
+            say(&format!("# {out}/ca.pem no longer has the old CA. Give it to the clients, and back up the kit again."));
+            say("# If a key was stolen, restart the nodes one at a time: open connections are not checked again.");
+            return Ok(());
+        }
+    };
+    say(&format!("# Continue when `holdfast cluster health` shows the step {} for every node:", step.name()));
+    say(&format!("holdfastd kit --out {out} --replace-ca {}", next.name()));
+    Ok(())
+}
+
+fn say_what_to_copy(out: &Path, ids: &[u64], change: &str) {
+    for &id in ids {
+        let node = if raft::is_read_node(id) { "each read node".to_owned() } else { format!("node {id}") };
+        let home = kit::node_directory(out, id);
+        say(&format!("{}/tls {change}: copy it to {node}, which loads it within seconds", home.display()));
+    }
 }
 
 pub(crate) fn add_read_nodes(out: &Path, names: &[String]) -> Result<(), Failure> {

@@ -4,7 +4,7 @@ mod branch_command;
 mod kit_command;
 
 use clap::{Parser, Subcommand};
-use kit_command::{add_read_nodes, make_kit, renew_kit};
+use kit_command::{Lifecycle, add_read_nodes, make_kit, renew_kit};
 use node::boot::Ambient;
 use node::check::Verdict;
 use node::config::{Config, LogConfig, LogFormat};
@@ -84,6 +84,8 @@ enum Subcommands {
         /// Renew the certificates of the kit's nodes, or of those given by --id; running nodes load them once they are copied there
         #[arg(long, conflicts_with_all = ["add", "around", "nodes", "seal", "port"])]
         renew: bool,
+        #[command(flatten)]
+        lifecycle: Lifecycle,
         /// Renew the certificates of this node only (repeatable)
         #[arg(long = "id", value_name = "ID", requires = "renew", conflicts_with_all = ["add", "around", "nodes", "seal", "port"])]
         ids: Vec<u64>,
@@ -239,7 +241,8 @@ fn main() -> ExitCode {
         Subcommands::Server { config, set, check } => server(&config, &set, check),
         Subcommands::Dev(options) => dev(options),
         Subcommands::ExportBranch(export) => export.run(),
-        Subcommands::Kit { out, renew: true, ids, names, .. } => renew_kit(&out, &ids, &names),
+        Subcommands::Kit { out, renew: true, ids, names, lifecycle, .. } => renew_kit(&out, &ids, &names, lifecycle.auto_renew),
+        Subcommands::Kit { out, lifecycle: Lifecycle { replace_ca: Some(step), .. }, .. } => kit_command::replace_ca(&out, step),
         Subcommands::Kit { out, read_nodes: true, names, .. } => add_read_nodes(&out, &names),
         Subcommands::Kit { out, nodes, port, add, around, seal, names, .. } => {
             let nodes = if nodes.is_empty() { NodePlan::local(3, port) } else { nodes };

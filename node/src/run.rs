@@ -9,7 +9,7 @@ use crate::read_node::ReadNode;
 use crate::serve;
 use futures::future::join_all;
 use node_core::ambient::{Ambient, BootError};
-use node_core::certificates::ClientTls;
+use node_core::certificates::Certificates;
 use node_core::config::Config;
 use node_core::failover::Restart;
 use node_core::network;
@@ -333,7 +333,8 @@ impl SealedPort {
     ) -> Result<SealedPort, BootError> {
         let own = listener.try_clone().and_then(tokio::net::TcpListener::from_std);
         let own = own.map_err(|error| failed("listen.client", error))?;
-        let tls = Arc::new(ClientTls::load(&config.tls)?);
+        let certificates = Arc::new(Certificates::load(&config.tls, config.node.id)?);
+        let tls = certificates.client();
         let stop = CancellationToken::new();
         let (watched, clock) = (board.clone(), desk.clock());
         let routes = tonic::service::Routes::new(SealServer::new(SealService { desk: desk.clone(), door: None }));
@@ -351,7 +352,12 @@ impl SealedPort {
         });
         let serving = serve::sealed(own, tls, (routes.into(), board, clock), (config.ui, config.http.clone()), stop.clone());
         let serving = tokio::spawn(async move {
-            if let Err(error) = serving.await {
+            // A node may stay sealed for longer than its certificate lasts.
+            let served = tokio::select! {
+                served = serving => served,
+                () = certificates.keep_fresh() => Ok(()),
+            };
+            if let Err(error) = served {
                 tracing::error!(error, "the listener of the sealed node failed");
             }
         });

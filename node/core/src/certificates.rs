@@ -5,9 +5,12 @@
 
 mod alarms;
 mod clients;
+pub(crate) mod renewal;
+pub(crate) mod successors;
 mod verified;
 
 pub use alarms::{Left, REVOCATIONS, expires, outdated};
+pub use renewal::{CaStep, Renewal};
 pub use verified::lacking_purpose;
 
 use crate::ambient::{self, BootError, failed};
@@ -20,7 +23,7 @@ use proto_text::pem;
 use raft::transport::grpc::{PeerCredentials, PeerTls};
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::{RootCertStore, ServerConfig};
 use std::sync::Arc;
@@ -48,6 +51,9 @@ type Lives = Vec<(&'static str, (i64, i64))>;
 struct Standing {
     /// Of the files that are in use.
     fingerprint: blake3::Hash,
+    /// The day for which certificates were selected from them.
+    day: i64,
+    renewal: Renewal,
     /// Of the certificates in use.
     ends: Lives,
     /// The same of the revocation list that is outdated first.
@@ -63,6 +69,8 @@ pub struct Lifetimes {
     pub revocations: Option<f64>,
     /// Why newer files are not in use.
     pub refused: Option<String>,
+    /// Who renews each certificate.
+    pub renewal: Renewal,
 }
 
 /// What a node shows clients, and whose certificates they may show.
@@ -87,16 +95,6 @@ struct Read {
 }
 
 impl ClientTls {
-    /// What is shown to clients of a node with these settings.
-    ///
-    /// # Errors
-    /// When a file is missing, or the certificate and its key do not belong together.
-    pub fn load(files: &TlsConfig) -> Result<ClientTls, BootError> {
-        let read = Read::new(files)?;
-        read.check()?;
-        Ok(ClientTls { current: ArcSwap::from_pointee(read.shown()?) })
-    }
-
     /// For one handshake.
     pub fn acceptor(&self) -> TlsAcceptor {
         TlsAcceptor::from(self.current.load().config.clone())
@@ -124,11 +122,10 @@ impl Certificates {
     /// # Errors
     /// When a file is missing or damaged, the parts do not belong together, or a certificate is another node's.
     pub fn load(files: &TlsConfig, id: u64) -> Result<Certificates, BootError> {
-        let read = Read::new(files)?;
-        read.check()?;
+        let mut read = Read::new(files)?;
+        let standing = read.select(today())?;
         let peer = PeerTls::new(id, &read.peer).map_err(failed("certificates between nodes"))?;
         let client = ClientTls { current: ArcSwap::from_pointee(read.shown()?) };
-        let standing = read.standing()?;
         Ok(Certificates { files: files.clone(), peer: Arc::new(peer), client: Arc::new(client), standing: Mutex::new(standing) })
     }
 
@@ -152,6 +149,7 @@ impl Certificates {
             certificates: standing.ends.iter().map(|(name, ends)| (*name, left(*ends))).collect(),
             revocations: standing.lists_end.map(days),
             refused: standing.refused.clone(),
+            renewal: standing.renewal.clone(),
         }
     }
 
@@ -170,14 +168,18 @@ impl Certificates {
 
     /// Takes what lies in the files, where it is new and good.
     fn look(&self) {
-        let tried = Read::new(&self.files).and_then(|read| {
-            let fingerprint = read.fingerprint();
-            if self.standing.lock().fingerprint == fingerprint {
+        let tried = Read::new(&self.files).and_then(|mut read| {
+            let (is_same, day) = (self.standing.lock().fingerprint == read.fingerprint(), today());
+            if is_same && self.standing.lock().day == day {
+                return Ok(None);
+            }
+            let standing = read.select(day)?;
+            if is_same && self.standing.lock().ends == standing.ends {
+                *self.standing.lock() = standing;
                 return Ok(None);
             }
             // Everything is tried before anything is replaced.
-            read.check()?;
-            let (shown, standing) = (read.shown()?, read.standing()?);
+            let shown = read.shown()?;
             self.peer.replace(&read.peer).map_err(failed("certificates between nodes"))?;
             self.client.current.store(Arc::new(shown));
             Ok(Some(standing))
@@ -235,16 +237,23 @@ impl Read {
     /// When each certificate ends and when it began; of several in one file, the first that ends.
     fn ends(&self) -> Result<Lives, BootError> {
         let files = [
-            ("certificate-peer", "tls.peer_certificate", &self.peer.cert_pem),
-            ("certificate-client", "tls.client_certificate", &self.client_certificate),
-            ("certificate-authority", "tls.ca", &self.peer.ca_pem),
+            (renewal::PEER, "tls.peer_certificate", &self.peer.cert_pem),
+            (renewal::CLIENT, "tls.client_certificate", &self.client_certificate),
+            (renewal::CA, "tls.ca", &self.peer.ca_pem),
         ];
         files.into_iter().map(|(name, key, pem)| Ok((name, first_end(key, pem)?))).collect()
     }
 
-    fn standing(&self) -> Result<Standing, BootError> {
+    /// Keeps the certificates to serve on `day`, and describes them.
+    fn select(&mut self, day: i64) -> Result<Standing, BootError> {
+        let fingerprint = self.fingerprint();
+        let peer = successors::select(&mut self.peer.cert_pem, &mut self.peer.key_pem, day).then_some(renewal::PEER);
+        let client = successors::select(&mut self.client_certificate, &mut self.client_key, day).then_some(renewal::CLIENT);
+        self.check()?;
+        let automatic = peer.into_iter().chain(client).collect();
+        let renewal = Renewal::new(&self.peer.ca_pem, &self.peer.cert_pem, &self.client_certificate, automatic);
         let lists_end = self.clients.as_ref().map_or(Ok(None), Clients::lists_end)?;
-        Ok(Standing { fingerprint: self.fingerprint(), ends: self.ends()?, lists_end, refused: None })
+        Ok(Standing { fingerprint, day, renewal, ends: self.ends()?, lists_end, refused: None })
     }
 
     fn shown(&self) -> Result<Shown, BootError> {
@@ -263,6 +272,11 @@ impl Read {
         let authorities = self.clients.as_ref().map(|clients| certificates("tls.client_ca", &clients.authorities)).transpose()?;
         Ok(Shown { config: Arc::new(config), clients, authorities: authorities.unwrap_or_default() })
     }
+}
+
+/// Days since 1970 by this machine's clock, which TLS uses too.
+pub(crate) fn today() -> i64 {
+    i64::try_from(UnixTime::now().as_secs()).unwrap_or(i64::MAX) / successors::DAY_SECONDS
 }
 
 /// At least one certificate.

@@ -5,13 +5,15 @@
 
 mod adding;
 mod around;
+mod ca;
 mod issuing;
 mod node_config;
 mod plan;
 mod read_nodes;
 
 pub use around::create_around;
-pub use issuing::{add_names, renew, renew_for};
+pub use ca::replace_ca;
+pub use issuing::{Renewed, add_names, renew, renew_for};
 pub use plan::NodePlan;
 pub use read_nodes::add_read_nodes;
 
@@ -227,7 +229,7 @@ fn lay_out_with(
         names.push(host);
     }
     write_public(&tls.join("ca.pem"), ca_pem.as_bytes())?;
-    for (name, mode, contents) in Issued::new(node.id, names, authority)?.files() {
+    for (name, mode, contents) in Issued::new(node.id, &names, authority, issuing::days_to_cover(directory, None)?)?.files() {
         write(&tls.join(name), contents.as_bytes(), mode)?;
     }
     write_public(&home.join("holdfast.toml"), settings.to_toml().as_bytes())

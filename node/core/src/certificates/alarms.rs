@@ -1,5 +1,6 @@
 //! Has people know before a certificate expires, and when files cannot be used.
 
+use super::renewal::CA;
 use super::{Certificates, Lifetimes};
 use crate::clock::Clock;
 use crate::concern::Concern;
@@ -15,6 +16,7 @@ const ALARM: Duration = Duration::from_secs(60);
 pub const REVOCATIONS: &str = "client-revocations";
 /// Sections of the manual that help when a certificate expires, and when new files are not used.
 const EXPIRING: &str = "alerts.md#certificates-expire";
+const CA_EXPIRING: &str = "alerts.md#the-cluster-ca-expires";
 const UNUSED: &str = "alerts.md#new-certificates-are-not-used";
 /// Days left at which an alarm is raised, and how much it matters then.
 const STAGES: [(f64, Severity); 4] =
@@ -56,9 +58,11 @@ impl Certificates {
             if !engine.view().state.is_founded() {
                 continue;
             }
-            let Lifetimes { certificates, revocations, refused } = self.lifetimes(&*clock);
+            let Lifetimes { certificates, revocations, refused, .. } = self.lifetimes(&*clock);
             let ending = |left: Left| left.stage().map(|at| (STAGES[at].1, at, expires(left.days)));
-            let expiring = certificates.into_iter().map(|(name, left)| (name, EXPIRING, ending(left)));
+            let expiring = certificates
+                .into_iter()
+                .map(|(name, left)| (name, if name == CA { CA_EXPIRING } else { EXPIRING }, ending(left)));
             let unusable = refused.map(|why| (Severity::Warning, 0, format!("new certificates are not used: {why}")));
             let outdated = revocations.filter(|days| *days < 0.0).map(|days| (Severity::Warning, 0, outdated(days)));
             let others = [("certificates", UNUSED, unusable), (REVOCATIONS, UNUSED, outdated)];

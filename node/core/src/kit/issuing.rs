@@ -1,13 +1,18 @@
 //! The certificates of a kit: who signs them, for how long, and new ones in place of old ones.
 
+use super::ca::{self, Bundle};
 use super::{KitError, node_directory, read, write};
+use crate::certificates::renewal::{KIT_CA_NAME, kit_issuer};
+use crate::certificates::successors::{INTERVAL_DAYS, RENEW_AT_DAYS, SEPARATOR};
 use jiff::{Timestamp, ToSpan, Unit, Zoned, tz::TimeZone};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
-use std::path::Path;
+use rustls::pki_types::CertificateDer;
+use std::path::{Path, PathBuf};
 use x509_parser::extensions::GeneralName;
+use x509_parser::parse_x509_certificate;
 use x509_parser::pem::Pem;
 
-/// How long the certificate of a node is good for. Health warns a month before it ends; `holdfastd kit --renew` makes another.
+/// How long one certificate of a node is valid.
 const NODE_DAYS: i64 = 365;
 /// The authority changes by hand only, and seldom.
 const AUTHORITY_DAYS: i64 = 10 * 365;
@@ -19,12 +24,12 @@ pub(super) struct Issued {
 }
 
 impl Issued {
-    /// New certificates of node `id`, which clients reach by `names`.
-    pub(super) fn new(id: u64, names: Vec<String>, authority: &Issuer<'_, KeyPair>) -> Result<Issued, KitError> {
+    /// New certificates of node `id`, which clients reach by `names`, with the successors that the next `days` need.
+    pub(super) fn new(id: u64, names: &[String], authority: &Issuer<'_, KeyPair>, days: i64) -> Result<Issued, KitError> {
         let peer_name = raft::transport::grpc::peer_name(id);
-        let peer = certificate(vec![peer_name.clone()], &peer_name, authority)?;
+        let peer = with_successors(std::slice::from_ref(&peer_name), &peer_name, authority, days)?;
         let subject = if raft::is_read_node(id) { "holdfast read node".to_owned() } else { format!("holdfast node {id}") };
-        let client = certificate(names, &subject, authority)?;
+        let client = with_successors(names, &subject, authority, days)?;
         Ok(Issued { peer, client })
     }
 
@@ -39,38 +44,75 @@ impl Issued {
     }
 }
 
+/// What a renewal did.
+#[derive(Debug, Default)]
+pub struct Renewed {
+    /// The nodes that have new certificates.
+    pub ids: Vec<u64>,
+    /// Certificates of another CA, which were left alone.
+    pub foreign: Vec<PathBuf>,
+    /// Whether the new certificates have successors.
+    pub is_automatic: bool,
+    /// Days until the kit's CA expires; negative once it has.
+    pub ca_days: i64,
+}
+
 /// Puts new certificates in place of those of `ids`, or of every node of the kit where none is named, signed by the kit's authority for
 /// the names that the old ones have; which nodes got them. A running node takes them a few seconds after they were copied to it.
 ///
 /// # Errors
 /// When the kit is not whole. Nodes before the one at fault have new certificates then.
 pub fn renew(directory: &Path, ids: &[u64]) -> Result<Vec<u64>, KitError> {
-    renew_for(directory, ids, &[])
+    Ok(renew_for(directory, ids, &[], None)?.ids)
 }
 
-/// As [`renew`], for further names or addresses of the nodes, such as a balancer's.
+/// As [`renew`], for further names or addresses of the nodes, such as a balancer's. `automatic` turns automatic renewal on or off.
 ///
 /// # Errors
 /// As [`renew`].
-pub fn renew_for(directory: &Path, ids: &[u64], further: &[String]) -> Result<Vec<u64>, KitError> {
+pub fn renew_for(directory: &Path, ids: &[u64], further: &[String], automatic: Option<bool>) -> Result<Renewed, KitError> {
     let (issuer, _) = issuer_of(directory)?;
     let ids = if ids.is_empty() { nodes_of(directory)? } else { ids.to_vec() };
-    if ids.is_empty() {
-        return Err(KitError::Plan(format!(
-            "{} is not a kit (bootstrap bundle): it has no directory node1",
-            directory.display()
-        )));
-    }
-    for id in &ids {
-        let tls = node_directory(directory, *id).join("tls");
-        let mut names = names_in(&tls.join("client.pem"))?;
-        names.extend(further.iter().filter(|name| !names.contains(name)).cloned().collect::<Vec<_>>());
-        let issued = Issued::new(*id, names, &issuer)?;
-        for (name, mode, contents) in issued.files() {
-            replace(&tls.join(name), contents.as_bytes(), mode)?;
+    let (days, (own, _)) = (days_to_cover(directory, automatic)?, ca::signer(directory)?);
+    let mut renewed = Renewed { is_automatic: days > 0, ca_days: ca::days_left(&own), ..Renewed::default() };
+    for id in ids {
+        let tls = node_directory(directory, id).join("tls");
+        let foreign: Vec<PathBuf> =
+            ["peer.pem", "client.pem"].iter().map(|name| tls.join(name)).filter(|path| is_foreign(path, &own)).collect();
+        let client = tls.join("client.pem");
+        if !further.is_empty() && foreign.contains(&client) {
+            return Err(KitError::Plan(format!("{} is from another CA: have that CA add the names", client.display())));
         }
+        let mut names = names_in(&client)?;
+        names.extend(further.iter().filter(|name| !names.contains(name)).cloned().collect::<Vec<_>>());
+        let issued = Issued::new(id, &names, &issuer, days)?;
+        for (name, mode, contents) in issued.files() {
+            if !foreign.contains(&tls.join(name).with_extension("pem")) {
+                replace(&tls.join(name), contents.as_bytes(), mode)?;
+            }
+        }
+        renewed.ids.extend((foreign.len() < 2).then_some(id));
+        renewed.foreign.extend(foreign);
     }
-    Ok(ids)
+    Ok(renewed)
+}
+
+/// For how many days new certificates get successors: until the CA expires, or 0. By default they get them unless the kit's nodes have none.
+pub(super) fn days_to_cover(directory: &Path, automatic: Option<bool>) -> Result<i64, KitError> {
+    let is_automatic = automatic.unwrap_or_else(|| {
+        let key = |id| std::fs::read_to_string(node_directory(directory, id).join("tls/peer.key")).ok();
+        let keys: Vec<String> = nodes_of(directory).unwrap_or_default().into_iter().filter_map(key).collect();
+        keys.is_empty() || keys.iter().any(|key| key.contains(SEPARATOR))
+    });
+    // At least one successor, which keeps the choice through the CA's last year.
+    Ok(if is_automatic { ca::days_left(&ca::signer(directory)?.0).clamp(NODE_DAYS, AUTHORITY_DAYS) } else { 0 })
+}
+
+/// Whether the certificate in a file is neither from `own` nor from another CA that a kit generated.
+fn is_foreign(path: &Path, own: &CertificateDer<'_>) -> bool {
+    let Some(leaf) = Bundle::read(path).ok().and_then(|file| file.certificates().into_iter().next()) else { return false };
+    let (Ok((_, parsed)), Ok((_, own))) = (parse_x509_certificate(&leaf), parse_x509_certificate(own)) else { return false };
+    kit_issuer(&leaf).is_none() && parsed.issuer().as_raw() != own.subject().as_raw()
 }
 
 /// Has the certificates of new nodes be for further names, too, where there are any.
@@ -78,39 +120,57 @@ pub fn renew_for(directory: &Path, ids: &[u64], further: &[String]) -> Result<Ve
 /// # Errors
 /// As [`renew`].
 pub fn add_names(directory: &Path, ids: &[u64], further: &[String]) -> Result<(), KitError> {
-    if further.is_empty() { Ok(()) } else { renew_for(directory, ids, further).map(drop) }
+    if further.is_empty() { Ok(()) } else { renew_for(directory, ids, further, None).map(drop) }
 }
 
 /// Who signs the certificates of an existing kit, and his own certificate.
 pub(super) fn issuer_of(directory: &Path) -> Result<(Issuer<'static, KeyPair>, String), KitError> {
-    let ca_pem = String::from_utf8_lossy(&read(directory.join("ca.pem"))?).into_owned();
-    let ca_key = zeroize::Zeroizing::new(read(directory.join("ca.key"))?);
-    let ca_key = KeyPair::from_pem(&zeroize::Zeroizing::new(String::from_utf8_lossy(&ca_key).into_owned()))?;
-    Ok((Issuer::from_ca_cert_pem(&ca_pem, ca_key)?, ca_pem))
+    let (certificate, key) = ca::signer(directory)?;
+    Ok((Issuer::from_ca_cert_der(&certificate, key)?, Bundle::read(&directory.join("ca.pem"))?.text))
 }
 
 pub(super) fn authority() -> Result<CertifiedIssuer<'static, KeyPair>, KitError> {
+    authority_named(KIT_CA_NAME)
+}
+
+pub(super) fn authority_named(name: &str) -> Result<CertifiedIssuer<'static, KeyPair>, KitError> {
     let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, "holdfast cluster authority");
+    params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    good_for(&mut params, AUTHORITY_DAYS)?;
+    good_for(&mut params, 0, AUTHORITY_DAYS)?;
     Ok(CertifiedIssuer::self_signed(params, KeyPair::generate()?)?)
 }
 
-/// A certificate for `names`, with its key: both PEM.
-fn certificate(names: Vec<String>, common_name: &str, authority: &Issuer<'_, KeyPair>) -> Result<(String, String), KitError> {
-    let mut params = CertificateParams::new(names)?;
-    params.distinguished_name.push(DnType::CommonName, common_name);
-    params.use_authority_key_identifier_extension = true;
-    good_for(&mut params, NODE_DAYS)?;
-    let key = KeyPair::generate()?;
-    let certificate = params.signed_by(&key, authority)?;
-    Ok((certificate.pem(), key.serialize_pem()))
+/// The contents of a certificate file for `names`, and of its key file with the successors that the next `days` need.
+fn with_successors(
+    names: &[String],
+    common_name: &str,
+    authority: &Issuer<'_, KeyPair>,
+    days: i64,
+) -> Result<(String, String), KitError> {
+    let issue = |from: i64| {
+        let mut params = CertificateParams::new(names.to_vec())?;
+        params.distinguished_name.push(DnType::CommonName, common_name);
+        params.use_authority_key_identifier_extension = true;
+        good_for(&mut params, from, NODE_DAYS)?;
+        let key = KeyPair::generate()?;
+        Ok::<_, KitError>((params.signed_by(&key, authority)?.pem(), key.serialize_pem()))
+    };
+    let ((first, mut keys), mut from) = (issue(0)?, 0);
+    if days > 0 {
+        keys.push_str(&first);
+    }
+    while from + NODE_DAYS - RENEW_AT_DAYS <= days {
+        from += INTERVAL_DAYS;
+        let (certificate, key) = issue(from)?;
+        keys.extend([SEPARATOR, "\n", key.as_str(), certificate.as_str()]);
+    }
+    Ok((first, keys))
 }
 
-/// From yesterday, for machines whose clocks are behind, for so many days from today.
-fn good_for(params: &mut CertificateParams, days: i64) -> Result<(), KitError> {
+/// For `days`, beginning `from` days after today, and for the day before, for machines whose clocks are behind.
+fn good_for(params: &mut CertificateParams, from: i64, days: i64) -> Result<(), KitError> {
     let today = Timestamp::now().to_zoned(TimeZone::UTC);
     let on = |day: Result<Zoned, jiff::Error>| {
         let day = day
@@ -118,19 +178,25 @@ fn good_for(params: &mut CertificateParams, days: i64) -> Result<(), KitError> {
             .map_err(|error| KitError::Plan(format!("this machine's clock: {error}")))?;
         Ok::<_, KitError>(rcgen::date_time_ymd(i32::from(day.year()), day.month().unsigned_abs(), day.day().unsigned_abs()))
     };
-    params.not_before = on(today.checked_sub(1.day()))?;
-    params.not_after = on(today.checked_add(days.days()))?;
+    params.not_before = on(today.checked_add((from - 1).days()))?;
+    params.not_after = on(today.checked_add((from + days).days()))?;
     Ok(())
 }
 
-/// The nodes that have a directory in the kit.
-fn nodes_of(directory: &Path) -> Result<Vec<u64>, KitError> {
+/// The nodes that have a directory in the kit: at least one.
+pub(super) fn nodes_of(directory: &Path) -> Result<Vec<u64>, KitError> {
     let entries = std::fs::read_dir(directory);
     let entries = entries.map_err(|cause| KitError::File { doing: "read", path: directory.to_owned(), cause })?;
     let id = |entry: std::fs::DirEntry| entry.file_name().to_str()?.strip_prefix("node")?.parse().ok();
     let mut ids: Vec<u64> = entries.filter_map(Result::ok).filter_map(id).collect();
     ids.extend(Some(raft::READ_NODE_IDS.start).filter(|id| node_directory(directory, *id).exists()));
     ids.sort_unstable();
+    if ids.is_empty() {
+        return Err(KitError::Plan(format!(
+            "{} is not a kit (bootstrap bundle): it has no directory node1",
+            directory.display()
+        )));
+    }
     Ok(ids)
 }
 
@@ -159,7 +225,7 @@ fn address(octets: &[u8]) -> Option<String> {
 }
 
 /// Written beside, then put in place: whoever reads finds the old one whole, or the new one.
-fn replace(path: &Path, contents: &[u8], mode: u32) -> Result<(), KitError> {
+pub(super) fn replace(path: &Path, contents: &[u8], mode: u32) -> Result<(), KitError> {
     let partial = path.with_extension("partial");
     let at = |doing| move |cause| KitError::File { doing, path: path.to_owned(), cause };
     match std::fs::remove_file(&partial) {

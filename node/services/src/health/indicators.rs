@@ -4,7 +4,7 @@ use super::{
     Grade, Indicator, archive::Archiving, recovery::Recovery, root_token::RootTokens, rotation::Rotations, surroundings::Around,
     wholeness::Wholeness,
 };
-use node_core::certificates::{Lifetimes, REVOCATIONS, expires, outdated};
+use node_core::certificates::{Lifetimes, REVOCATIONS, outdated};
 use node_core::clock::agreed::wrong_in_words;
 use node_core::members::placement;
 use node_domain::ids::Stamp;
@@ -175,11 +175,15 @@ impl Seen {
     }
 
     fn certificates(&self) -> Vec<Indicator> {
-        let Lifetimes { certificates, revocations, refused } = &self.certificates;
-        let judged = certificates.iter().map(|(name, left)| match left.days {
-            days if days < 0.0 => fail(name, expires(days)).with(days, "days left"),
-            days if left.is_short() => warn(name, expires(days)).with(days, "days left"),
-            days => pass(name, expires(days)).with(days, "days left"),
+        let Lifetimes { certificates, revocations, refused, renewal } = &self.certificates;
+        let judged = certificates.iter().map(|&(name, left)| {
+            let says = renewal.describe(name, left);
+            let indicator = match left.days {
+                days if days < 0.0 => Indicator { fix: renewal.command(name), ..fail(name, says) },
+                _ if renewal.is_due(name, left) => Indicator { fix: renewal.command(name), ..warn(name, says) },
+                _ => pass(name, says),
+            };
+            indicator.with(left.days, "days left")
         });
         let revocations = revocations.map(|days| match days {
             days if days < 0.0 => warn(REVOCATIONS, outdated(days)).with(days, "days left"),
@@ -252,7 +256,7 @@ impl Indicator {
 mod tests {
     use super::super::room::Room;
     use super::*;
-    use node_core::certificates::Left;
+    use node_core::certificates::{Left, Renewal};
     use tokio::time::Instant;
 
     fn seen() -> Seen {
@@ -294,6 +298,7 @@ mod tests {
             members: Vec::new(),
             standbys: BTreeSet::new(),
             certificates: Lifetimes {
+                renewal: Renewal::default(),
                 certificates: ["certificate-peer", "certificate-client"]
                     .map(|name| (name, Left { days: 300.0, life: 365.0 }))
                     .into(),

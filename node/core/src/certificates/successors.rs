@@ -1,0 +1,88 @@
+//! Renewal without a signing key on the node.
+//!
+//! The kit issues a certificate's successors ahead, each with its own key, and appends them to the key file. The node serves the one that
+//! fits its clock. That needs no quorum, no open seal and no writable directory, and it is undone when a clock that was ahead returns.
+//!
+//! The key file has sections of a key and its certificate. Other programs and older releases read only the first key.
+
+use super::{certificates, first_end};
+
+/// The line before each successor.
+pub(crate) const SEPARATOR: &str = "# holdfast: the next key and certificate";
+/// Days between the beginnings of two certificates.
+pub(crate) const INTERVAL_DAYS: i64 = 240;
+/// Days left when the successor takes over. It has then been valid for as long, so clocks may differ by that much in either direction.
+pub(crate) const RENEW_AT_DAYS: i64 = 60;
+pub(super) const DAY_SECONDS: i64 = 86_400;
+
+/// Replaces the contents of a certificate file and its key file by the pair to serve on `day` (since 1970). Returns whether another follows.
+pub(super) fn select(certificate: &mut Vec<u8>, key: &mut Vec<u8>, day: i64) -> bool {
+    let Ok(text) = std::str::from_utf8(key) else { return false };
+    let sections: Vec<&[u8]> = text.split(SEPARATOR).map(str::as_bytes).collect();
+    let leaf = |pem: &[u8]| certificates("tls", pem).ok()?.into_iter().next();
+    // Another CA may have certified the first key. That certificate is its owner's to renew.
+    if sections.len() == 1 || leaf(certificate).is_none_or(|own| Some(own) != leaf(sections[0])) {
+        return false;
+    }
+    let (mut chosen, mut has_successor) = (0, false);
+    for (at, section) in sections.iter().enumerate() {
+        let Ok((end, begin)) = first_end("tls", section) else { continue };
+        // After a damaged section there is a gap. The last good certificate then runs out with the usual warnings.
+        if at > 0 && begin / DAY_SECONDS > day {
+            break;
+        }
+        chosen = at;
+        if end / DAY_SECONDS - day > RENEW_AT_DAYS {
+            has_successor = at + 1 < sections.len();
+            break;
+        }
+    }
+    if chosen > 0 {
+        *certificate = sections[chosen].to_vec();
+        key.clone_from(certificate);
+    }
+    has_successor
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::certificates::today;
+    use crate::kit::{self, NodePlan};
+
+    fn files() -> [Vec<u8>; 3] {
+        let directory = tempfile::tempdir().unwrap();
+        kit::create_without_keys(directory.path(), &NodePlan::local(1, 7000)).unwrap();
+        ["client.pem", "client.key", "peer.pem"].map(|name| std::fs::read(directory.path().join("node1/tls").join(name)).unwrap())
+    }
+
+    #[test]
+    fn for_as_long_as_the_ca_lasts_the_certificate_is_far_from_both_of_its_ends() {
+        let [first, keys, _] = files();
+        for day in (60..=3650).step_by(10).map(|days| today() + days) {
+            let mut certificate = first.clone();
+            select(&mut certificate, &mut keys.clone(), day);
+            let (end, begin) = first_end("tls", &certificate).unwrap();
+            let (end, begin) = (end / DAY_SECONDS, begin / DAY_SECONDS);
+            assert!(day - begin >= 60 && end - day >= 60 && end - begin <= 366, "{begin} {day} {end}");
+        }
+    }
+
+    #[test]
+    fn a_certificate_that_was_not_issued_with_the_key_file_is_left_alone() {
+        let [_, mut keys, other] = files();
+        let mut certificate = other.clone();
+        assert!(!select(&mut certificate, &mut keys, today() + 400));
+        assert_eq!(certificate, other);
+    }
+
+    #[test]
+    fn a_missing_successor_is_not_promised_and_the_next_one_is_not_used_early() {
+        let [first, keys, _] = files();
+        let mut sections: Vec<&str> = std::str::from_utf8(&keys).unwrap().split(SEPARATOR).collect();
+        sections[1] = "\ndamaged\n";
+        let mut certificate = first.clone();
+        assert!(!select(&mut certificate, &mut sections.join(SEPARATOR).into_bytes(), today() + 350));
+        assert_eq!(certificate, first);
+    }
+}

@@ -1,0 +1,137 @@
+//! The kit's CA, and its replacement in three steps. Nodes that are one step apart trust each other, and a step that was interrupted can be repeated.
+//!
+//! | after | `ca.pem` | `ca.key` | `ca-next.key` |
+//! |---|---|---|---|
+//! | prepare | old, new | old | the new key and certificate |
+//! | switch | old, new | new | |
+//! | finish | new | new | |
+
+use super::issuing::{authority_named, nodes_of, renew, replace};
+use super::{KitError, node_directory, read};
+use crate::certificates::renewal::{KIT_CA_NAME, kit_issuer};
+use crate::certificates::{CaStep, today};
+use rcgen::KeyPair;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use std::path::{Path, PathBuf};
+use storage_crypto::entropy::{OsEntropy, random};
+use x509_parser::parse_x509_certificate;
+
+const NEXT: &str = "ca-next.key";
+const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+const END: &str = "-----END CERTIFICATE-----";
+
+/// Performs one step in the kit, and returns the nodes that need their `tls` again.
+///
+/// # Errors
+/// When the step is out of order, the nodes use a CA that no kit generated, or the kit is incomplete.
+pub fn replace_ca(directory: &Path, step: CaStep) -> Result<Vec<u64>, KitError> {
+    let ids = nodes_of(directory)?;
+    let of_nodes = |name: &str| ids.iter().map(|id| node_directory(directory, *id).join("tls").join(name)).collect::<Vec<_>>();
+    let issuers = of_nodes("peer.pem").iter().map(|path| issuer_in(path)).collect::<Result<Vec<_>, _>>()?;
+    let (own, next) = (directory.join("ca.pem"), directory.join(NEXT));
+    let trusted: Vec<String> = Bundle::read(&own)?.certificates().iter().filter_map(kit_issuer).collect();
+    let is_switched = !next.exists() && trusted.first() != trusted.last();
+    // The kit's own comes last, because it records that `finish` is complete.
+    let bundles: Vec<PathBuf> = of_nodes("ca.pem").into_iter().chain([own]).collect();
+    let first = |step: &str| KitError::Plan(format!("the steps are prepare, switch and finish: run --replace-ca {step} first"));
+    match step {
+        CaStep::Prepare if is_switched => return Err(first("finish")),
+        CaStep::Prepare => prepare(&next, &bundles)?,
+        CaStep::Switch => {
+            if !is_switched {
+                if !next.exists() || !trusted.contains(&issuer_in(&next)?) {
+                    return Err(first("prepare"));
+                }
+                let moved = std::fs::rename(&next, directory.join("ca.key"));
+                moved.map_err(|cause| KitError::File { doing: "move", path: next, cause })?;
+            }
+            renew(directory, &[])?;
+        }
+        CaStep::Finish if !is_switched && !next.exists() => {
+            return Err(KitError::Plan(
+                "no replacement of the CA is in progress: copy the kit's tls to any node that still has the old CA".to_owned(),
+            ));
+        }
+        CaStep::Finish => {
+            if !is_switched {
+                return Err(first("switch"));
+            }
+            let (new, _) = signer(directory)?;
+            if issuers.into_iter().any(|issuer| Some(issuer) != kit_issuer(&new)) {
+                return Err(first("switch"));
+            }
+            bundles.iter().try_for_each(|path| remove_older(path, &new))?;
+        }
+    }
+    Ok(ids)
+}
+
+/// The certificate in `ca.pem` that belongs to `ca.key`, and that key.
+pub(super) fn signer(directory: &Path) -> Result<(CertificateDer<'static>, KeyPair), KitError> {
+    let key = KeyPair::from_pem(&zeroize::Zeroizing::new(Bundle::read(&directory.join("ca.key"))?.text))?;
+    let has_key = |der: &CertificateDer<'static>| {
+        parse_x509_certificate(der).is_ok_and(|(_, parsed)| *parsed.public_key().subject_public_key.data == *key.public_key_raw())
+    };
+    let found = Bundle::read(&directory.join("ca.pem"))?.certificates().into_iter().find(has_key);
+    let mismatch = || KitError::Plan(format!("ca.key in {} belongs to no certificate in its ca.pem", directory.display()));
+    Ok((found.ok_or_else(mismatch)?, key))
+}
+
+pub(super) fn days_left(certificate: &CertificateDer<'_>) -> i64 {
+    parse_x509_certificate(certificate).map_or(0, |(_, parsed)| parsed.validity().not_after.timestamp() / 86_400 - today())
+}
+
+/// A PEM file, however it was saved.
+pub(super) struct Bundle {
+    pub(super) text: String,
+}
+
+impl Bundle {
+    pub(super) fn read(path: &Path) -> Result<Bundle, KitError> {
+        let bytes = zeroize::Zeroizing::new(read(path.to_owned())?);
+        let text = proto_text::decode(&bytes).map_err(|_| KitError::Plan(format!("{} is not a PEM file", path.display())))?;
+        Ok(Bundle { text: text.replace("\r\n", "\n") })
+    }
+
+    pub(super) fn certificates(&self) -> Vec<CertificateDer<'static>> {
+        CertificateDer::pem_slice_iter(self.text.as_bytes()).map_while(Result::ok).collect()
+    }
+}
+
+fn issuer_in(path: &Path) -> Result<String, KitError> {
+    Bundle::read(path)?.certificates().first().and_then(kit_issuer).ok_or_else(|| {
+        KitError::Plan(format!(
+            "{} is not from a CA that a kit generated: replace your own CA with your own tools",
+            path.display()
+        ))
+    })
+}
+
+/// It does not need the old CA's key, which may be lost.
+fn prepare(next: &Path, bundles: &[PathBuf]) -> Result<(), KitError> {
+    if !next.exists() {
+        // Some clients find an issuer by its name alone.
+        let suffix: [u8; 4] = random(&OsEntropy);
+        let new = authority_named(&format!("{KIT_CA_NAME} {}", storage_crypto::hex::encode(&suffix)))?;
+        replace(next, [new.key().serialize_pem(), new.pem()].concat().as_bytes(), 0o600)?;
+    }
+    let both = zeroize::Zeroizing::new(Bundle::read(next)?.text);
+    let body = both.split_once(BEGIN).and_then(|(_, rest)| rest.split_once(END));
+    let (body, _) = body.ok_or_else(|| KitError::Plan(format!("{} is damaged: it has no certificate", next.display())))?;
+    for path in bundles {
+        let text = Bundle::read(path)?.text;
+        if !text.contains(body) {
+            replace(path, format!("{}\n{BEGIN}{body}{END}\n", text.trim_end()).as_bytes(), 0o644)?;
+        }
+    }
+    Ok(())
+}
+
+/// CAs that the operator has added stay.
+fn remove_older(path: &Path, new: &CertificateDer<'static>) -> Result<(), KitError> {
+    let is_older =
+        |block: &str| CertificateDer::from_pem_slice(block.as_bytes()).is_ok_and(|der| der != *new && kit_issuer(&der).is_some());
+    let kept: String = Bundle::read(path)?.text.split_inclusive(END).filter(|block| !is_older(block)).collect();
+    replace(path, kept.trim_start().as_bytes(), 0o644)
+}
