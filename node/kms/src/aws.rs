@@ -36,7 +36,9 @@ impl AwsKms {
     pub async fn connect(settings: &AwsSettings, context: StoreContext) -> Result<AwsKms, KmsError> {
         let client = KmsClient::connect(settings.region.as_deref(), settings.endpoint.as_deref(), context).await;
         let client = client.map_err(|error| KmsError::Settings(error.message))?;
-        Ok(AwsKms { client, key_id: settings.key_id.clone(), patience: settings.patience })
+        // A region refuses the ARNs of another, even for a key of which it has a replica.
+        let key_id = replica_in(&settings.key_id, client.region()).unwrap_or_else(|| settings.key_id.clone());
+        Ok(AwsKms { client, key_id, patience: settings.patience })
     }
 
     /// Sends a request, again after a temporary failure, and decodes one field of the result.
@@ -89,6 +91,14 @@ impl AwsKms {
     }
 }
 
+/// The ARN of a multi-Region key's replica in `region`. `None` for every other name of a key.
+#[must_use]
+pub fn replica_in(key_id: &str, region: &str) -> Option<String> {
+    let parts: Vec<&str> = key_id.split(':').collect();
+    let ["arn", partition, "kms", _, account, key] = parts[..] else { return None };
+    key.starts_with("key/mrk-").then(|| format!("arn:{partition}:kms:{region}:{account}:{key}"))
+}
+
 /// An alias, or its ARN.
 fn is_alias(key_id: &str) -> bool {
     key_id.starts_with("alias/") || key_id.contains(":alias/")
@@ -125,6 +135,20 @@ impl Kms for AwsKms {
             }
             // Authentic, and not 32 bytes: somebody used the same key and context for something else.
             Key::from_slice(&Zeroizing::new(answer?)).ok_or_else(|| KmsError::Mismatch { key: self.key_id.clone() })
+        })
+    }
+
+    /// AWS keeps all material of a key for as long as the key. Only an alias that was moved leaves something to retire.
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool> {
+        Box::pin(async move {
+            if !is_alias(&self.key_id) {
+                return Ok(false);
+            }
+            let request = request(Some(&self.key_id), "CiphertextBlob", encrypted_seal_key, context);
+            match self.call("kms:Decrypt", &request, "Plaintext").await.map(Zeroizing::new) {
+                Err(KmsError::Mismatch { .. } | KmsError::UnusableKey { .. }) => Ok(true),
+                answer => answer.map(|_| false),
+            }
         })
     }
 }

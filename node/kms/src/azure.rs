@@ -65,4 +65,11 @@ impl Kms for AzureKms {
             context.strip_from(&plaintext).ok_or_else(|| self.remote.mismatch())
         })
     }
+
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], _context: &'a Context) -> Answer<'a, bool> {
+        Box::pin(async move {
+            let version = self.remote.in_time("get", self.client.current_version()).await?;
+            Ok(!encrypted_seal_key.starts_with(format!("{version}:").as_bytes()))
+        })
+    }
 }

@@ -61,4 +61,16 @@ impl Kms for GcpKms {
             Key::from_slice(plaintext.expose()).ok_or_else(|| self.remote.mismatch())
         })
     }
+
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool> {
+        Box::pin(async move {
+            let used_primary =
+                self.remote.in_time("decrypt", self.client.uses_primary(encrypted_seal_key, &context.header())).await;
+            match used_primary {
+                // The old version may be disabled already.
+                Err(KmsError::UnusableKey { .. }) => Ok(true),
+                answer => answer.map(|is_primary| !is_primary),
+            }
+        })
+    }
 }

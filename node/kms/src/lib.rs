@@ -48,6 +48,12 @@ pub trait Kms: Send + Sync {
     /// # Errors
     /// See [`KmsError`]; [`KmsError::Mismatch`] where it was another context, another key, or the ciphertext has changed.
     fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key>;
+
+    /// Whether the key has been rotated since it encrypted this, so that the ciphertext depends on an older version that can be retired.
+    ///
+    /// # Errors
+    /// See [`KmsError`].
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool>;
 }
 
 /// What a seal key is encrypted for. Not secret: the service writes it into its own audit trail.

@@ -76,4 +76,8 @@ impl Kms for MemoryKms {
             key.ok_or_else(|| KmsError::Mismatch { key: self.name.clone() })
         })
     }
+
+    fn is_rotated<'a>(&'a self, _encrypted_seal_key: &'a [u8], _context: &'a Context) -> Answer<'a, bool> {
+        Box::pin(async move { self.willing().map(|()| false) })
+    }
 }

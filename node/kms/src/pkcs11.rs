@@ -2,6 +2,8 @@
 //!
 //! Tokens and keys are selected by label, because slot numbers change. The ciphertext is the IV followed by the output of AES-GCM,
 //! with the cluster as associated data.
+//!
+//! PKCS #11 has no key versions. A key is rotated by relabelling it `KEY.SUFFIX`, and giving its label to a new one.
 
 use std::collections::{BTreeMap, btree_map::Entry};
 use std::path::PathBuf;
@@ -11,7 +13,7 @@ use std::time::Duration;
 use cryptoki::context::{CInitializeArgs, CInitializeFlags, Function, Pkcs11};
 use cryptoki::error::{Error, RvError};
 use cryptoki::mechanism::{Mechanism, aead::GcmParams};
-use cryptoki::object::{Attribute, KeyType, ObjectClass, ObjectHandle};
+use cryptoki::object::{Attribute, AttributeType, KeyType, ObjectClass, ObjectHandle};
 use cryptoki::session::{Session, UserType};
 use cryptoki::types::AuthPin;
 use parking_lot::Mutex;
@@ -77,6 +79,26 @@ impl Pkcs11Kms {
             return Err(KmsError::Settings("the file in seal.pkcs11_pin_file is empty".to_owned()));
         }
         Ok(Pkcs11Kms { module, token: token.to_owned(), label: label.to_owned(), pin, entropy, timeout })
+    }
+
+    /// The seal key, and whether it took an earlier key to decrypt it.
+    async fn decrypt_with_any(&self, encrypted_seal_key: &[u8], context: &Context) -> Result<(Key, bool), KmsError> {
+        let mismatch = || KmsError::Mismatch { key: self.key_id() };
+        let (iv, ciphertext) = encrypted_seal_key.split_first_chunk::<IV_BYTES>().ok_or_else(mismatch)?;
+        let (iv, ciphertext, header, prefix) = (*iv, ciphertext.to_vec(), context.header(), format!("{}.", self.label));
+        let decrypted = self.in_time(move |session, current| {
+            let decrypt = |key: ObjectHandle| -> Result<SecretBytes, Error> {
+                let mut iv = iv;
+                let mechanism = Mechanism::AesGcm(GcmParams::new(&mut iv, &header, TAG_BITS.into())?);
+                session.decrypt(&mechanism, key, &ciphertext).map(SecretBytes::from)
+            };
+            decrypt(current).map(|plaintext| (plaintext, false)).or_else(|error| {
+                let earlier = keys_with_prefix(session, &prefix).into_iter().find_map(|key| decrypt(key).ok());
+                earlier.map(|plaintext| (plaintext, true)).ok_or(error)
+            })
+        });
+        let (plaintext, is_earlier) = decrypted.await?;
+        Ok((Key::from_slice(plaintext.expose()).ok_or_else(mismatch)?, is_earlier))
     }
 
     /// A call into a module cannot be cancelled. It gets its own thread, so that one that hangs does not keep the process from ending.
@@ -180,6 +202,16 @@ impl Pkcs11Kms {
     }
 }
 
+fn keys_with_prefix(session: &Session, prefix: &str) -> Vec<ObjectHandle> {
+    let template = [Attribute::Class(ObjectClass::SECRET_KEY), Attribute::KeyType(KeyType::AES)];
+    let mut keys = session.find_objects(&template).unwrap_or_default();
+    keys.retain(|key| {
+        let found = session.get_attributes(*key, &[AttributeType::Label]).unwrap_or_default();
+        matches!(found.first(), Some(Attribute::Label(label)) if label.starts_with(prefix.as_bytes()))
+    });
+    keys
+}
+
 /// The labels of the token and the key.
 #[must_use]
 pub fn split_key_id(key_id: &str) -> Option<(&str, &str)> {
@@ -201,15 +233,10 @@ impl Kms for Pkcs11Kms {
     }
 
     fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key> {
-        Box::pin(async move {
-            let mismatch = || KmsError::Mismatch { key: self.key_id() };
-            let (iv, ciphertext) = encrypted_seal_key.split_first_chunk::<IV_BYTES>().ok_or_else(mismatch)?;
-            let (mut iv, ciphertext, header) = (*iv, ciphertext.to_vec(), context.header());
-            let decrypted = self.in_time(move |session, key| {
-                let mechanism = Mechanism::AesGcm(GcmParams::new(&mut iv, &header, TAG_BITS.into())?);
-                session.decrypt(&mechanism, key, &ciphertext).map(SecretBytes::from)
-            });
-            Key::from_slice(decrypted.await?.expose()).ok_or_else(mismatch)
-        })
+        Box::pin(async move { Ok(self.decrypt_with_any(encrypted_seal_key, context).await?.0) })
+    }
+
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool> {
+        Box::pin(async move { Ok(self.decrypt_with_any(encrypted_seal_key, context).await?.1) })
     }
 }

@@ -97,6 +97,11 @@ fn login(access: &VaultAccess) -> Result<StoreLogin, KmsError> {
     Ok(StoreLogin { credential: Some(credential.into()), node_identity: false })
 }
 
+/// The 3 of `vault:v3:…`.
+fn key_version(ciphertext: &[u8]) -> Option<u64> {
+    std::str::from_utf8(ciphertext).ok()?.split(':').nth(1)?.strip_prefix('v')?.parse().ok()
+}
+
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
@@ -120,6 +125,14 @@ impl Kms for TransitKms {
             let (header, ciphertext) = (context.header(), String::from_utf8_lossy(encrypted_seal_key));
             let plaintext = self.remote.in_time("decrypt", self.client.decrypt(&ciphertext, &header)).await?;
             context.strip_from(&plaintext).ok_or_else(|| self.remote.mismatch())
+        })
+    }
+
+    /// A ciphertext names its version, so this needs no permission to read the key.
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool> {
+        Box::pin(async move {
+            let newest = self.encrypt(&Key::from_bytes([0; 32]), context).await?;
+            Ok(key_version(&newest) > key_version(encrypted_seal_key))
         })
     }
 }

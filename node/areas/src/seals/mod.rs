@@ -24,7 +24,6 @@ use tokio::time::Instant;
 const NAME: &str = "seals";
 /// How soon a rekey is noticed.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const CHECK_INTERVAL: Duration = Duration::from_secs(300);
 /// The first retry comes before the indicator raises an alert, so that one refused request raises none.
 const RETRY: Backoff = Backoff::from_millis(4000, 60_000);
 
@@ -61,19 +60,21 @@ impl Feature for Seals {
 impl SealMonitor {
     async fn run(self: Arc<Self>) {
         let (mut generation, mut due, mut retry) = (0, Instant::now(), RETRY);
+        let mut behind = None;
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let Some(desk) = self.desk.get().and_then(Weak::upgrade) else { continue };
             let Some(file) = desk.unsealed_file() else { continue };
-            if file.generation() == generation && Instant::now() < due {
+            let was_behind = std::mem::replace(&mut behind, desk.keeper().why_behind());
+            if file.generation() == generation && was_behind == behind && Instant::now() < due {
                 continue;
             }
             let (indicator, failures) = check(desk.keeper(), &file).await;
             metrics::set_failing(failures.len());
             let outdated = check_key_file(desk.keeper(), &file).await;
             let has_passed = failures.is_empty() && outdated.is_none();
-            *self.indicator.lock() = outdated.or(indicator);
-            let interval = desk.keeper().config().check_every_ms.map_or(CHECK_INTERVAL, Duration::from_millis);
+            *self.indicator.lock() = outdated.or(behind.clone().filter(|_| has_passed).map(not_following)).or(indicator);
+            let interval = desk.keeper().check_interval();
             if has_passed {
                 (due, retry) = (Instant::now() + interval, RETRY);
             } else {
@@ -82,6 +83,10 @@ impl SealMonitor {
             generation = file.generation();
         }
     }
+}
+
+fn not_following(why: String) -> Indicator {
+    warn(NAME, "the seal cannot follow its KMS key's rotation: keep the key's old versions enabled".to_owned()).because(why)
 }
 
 /// A wrong key stops the next start, unless a KMS key opens the seal. Without a key file, the node waits to be unsealed.

@@ -51,11 +51,13 @@ impl Unopened {
 pub struct Keeper {
     ambient: Ambient,
     config: Arc<SealConfig>,
+    /// Why the seal still needs an old version of a KMS key. Only the leader finds out.
+    pub(super) behind: Arc<parking_lot::Mutex<Option<String>>>,
 }
 
 impl Keeper {
     pub fn new(ambient: &Ambient, config: &SealConfig) -> Keeper {
-        Keeper { ambient: ambient.clone(), config: Arc::new(config.clone()) }
+        Keeper { ambient: ambient.clone(), config: Arc::new(config.clone()), behind: Arc::default() }
     }
 
     #[cfg(test)]
@@ -68,9 +70,46 @@ impl Keeper {
         &self.config
     }
 
-    /// Whether `seal.own_kms_key` names this key.
+    /// Whether `seal.own_kms_key` names this key, or a replica of it.
     pub fn is_own(&self, seal: &KmsSeal) -> bool {
-        self.config.own_kms_key == Some(seal.name())
+        self.config.own_kms_key == Some(seal.name()) || kms_clients::own_replica_region(seal, &self.config).is_some()
+    }
+
+    /// How often KMS keys are tested.
+    pub fn check_interval(&self) -> Duration {
+        self.config.check_every_ms.map_or(Duration::from_secs(300), Duration::from_millis)
+    }
+
+    /// Why the seal could not follow the rotation of a KMS key.
+    pub fn why_behind(&self) -> Option<String> {
+        self.behind.lock().clone()
+    }
+
+    /// The seal with the same seal key under the newest version of its KMS key. It is unchanged if that key was not rotated, or cannot be used
+    /// at all, which the seal monitor reports.
+    pub(super) async fn rewrap(
+        &self,
+        seal: &KmsSeal,
+        cluster: [u8; 16],
+        key: &Key,
+        is_one_of_several: bool,
+    ) -> Result<KmsSeal, Refused> {
+        match self.is_rotated(seal, cluster, is_one_of_several).await {
+            Ok(true) => {}
+            // Azure and Vault decrypt without these permissions, so nothing else would report it.
+            Err(error @ KmsError::NotAllowed { action: "get" | "encrypt", .. }) => return Err(refused("", &error)),
+            Ok(false) | Err(_) => return Ok(seal.clone()),
+        }
+        let new = self.encrypt(seal, cluster, key, is_one_of_several).await?;
+        // A rotation takes time to reach all of a service. Until then, each try would be a new generation of the file.
+        let is_still_old = self.is_rotated(&new, cluster, is_one_of_several).await.map_err(|error| refused("", &error))?;
+        Ok(if is_still_old { seal.clone() } else { new })
+    }
+
+    async fn is_rotated(&self, seal: &KmsSeal, cluster: [u8; 16], is_one_of_several: bool) -> Result<bool, KmsError> {
+        let (seal, context) = (kms_clients::locate(seal, &self.config, is_one_of_several), Context::of_cluster(cluster));
+        let kms = kms_clients::connect(&seal, &self.config, &self.ambient, MAKING).await?;
+        kms.is_rotated(&seal.kms.encrypted_seal_key, &context).await
     }
 
     pub(super) fn entropy(&self) -> Arc<dyn Entropy> {
@@ -118,8 +157,19 @@ impl Keeper {
 
     /// Opens the file with this one of its KMS keys.
     pub async fn open_with(&self, file: &SealFile, seal: &KmsSeal) -> Result<Unsealed, Unopened> {
-        let seal = kms_clients::locate(seal, &self.config, file.kms_seals().len() > 1);
-        let kms = kms_clients::connect(&seal, &self.config, &self.ambient, Patience::default()).await?;
+        let located = kms_clients::locate(seal, &self.config, file.kms_seals().len() > 1);
+        let replica = kms_clients::local_replica(seal, &self.config).filter(|replica| *replica != located);
+        match (self.open_at(file, &located).await, replica) {
+            (Err(first), Some(replica)) => self
+                .open_at(file, &replica)
+                .await
+                .map_err(|second| Unopened::All(format!("{first}; in this node's region: {second}"))),
+            (opened, _) => opened,
+        }
+    }
+
+    async fn open_at(&self, file: &SealFile, seal: &KmsSeal) -> Result<Unsealed, Unopened> {
+        let kms = kms_clients::connect(seal, &self.config, &self.ambient, Patience::default()).await?;
         let key = kms.decrypt(&seal.kms.encrypted_seal_key, &Context::of_cluster(file.cluster())).await?;
         phases::open(file, file.seal_key(key)).map_err(Unopened::Seal)
     }

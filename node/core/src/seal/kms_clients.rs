@@ -4,6 +4,7 @@ use crate::ambient::Ambient;
 use crate::config::SealConfig;
 use crate::status::Refused;
 use node_adapters::{http_client, stores::StoreContext};
+use node_kms::aws::replica_in;
 use node_kms::azure::{self, AzureKms};
 use node_kms::gcp::{self, GcpKms};
 use node_kms::pkcs11::{self, Pkcs11Access, Pkcs11Kms};
@@ -37,14 +38,39 @@ pub(super) fn parse(name: &str) -> Result<KmsSeal, Refused> {
 ///
 /// Several keys may be in several regions. Then an ARN names its own, and an endpoint that was set for another region is not used.
 pub(super) fn locate(seal: &KmsSeal, config: &SealConfig, is_one_of_several: bool) -> KmsSeal {
+    if own_replica_region(seal, config).is_some()
+        && let Some(replica) = local_replica(seal, config)
+    {
+        return replica;
+    }
     let mut kms = seal.kms.clone();
     if seal.kind == SealKind::AwsKms {
-        let of_arn = seal.kms.key_id.strip_prefix("arn:").and_then(|arn| arn.split(':').nth(2)).filter(|_| is_one_of_several);
+        let of_arn =
+            region_of(&seal.kms.key_id).filter(|_| is_one_of_several || (config.kms_region.is_none() && kms.region.is_none()));
         let is_elsewhere = of_arn.zip(config.kms_region.as_deref()).is_some_and(|(own, set)| own != set);
         kms.region = of_arn.map(str::to_owned).or_else(|| config.kms_region.clone()).or(kms.region);
         kms.endpoint = config.kms_endpoint.clone().filter(|_| !is_elsewhere).or(kms.endpoint);
     }
     KmsSeal { kind: seal.kind, kms }
+}
+
+/// A multi-Region AWS key as this node's own region has it, whatever region and endpoint the seal file names.
+pub(super) fn local_replica(seal: &KmsSeal, config: &SealConfig) -> Option<KmsSeal> {
+    let key_id = &seal.kms.key_id;
+    let is_multi_region = seal.kind == SealKind::AwsKms && (key_id.starts_with("mrk-") || key_id.contains(":key/mrk-"));
+    let region = own_replica_region(seal, config).map(str::to_owned).or_else(|| config.kms_region.clone());
+    let kms = KmsReference { region, endpoint: config.kms_endpoint.clone(), ..seal.kms.clone() };
+    is_multi_region.then_some(KmsSeal { kind: seal.kind, kms })
+}
+
+/// The region of `seal.own_kms_key`, if that is a replica of this seal's key in another region.
+pub(super) fn own_replica_region<'a>(seal: &KmsSeal, config: &'a SealConfig) -> Option<&'a str> {
+    let own = config.own_kms_key.as_deref()?.strip_prefix("aws:").filter(|own| *own != seal.kms.key_id)?;
+    region_of(own).filter(|region| replica_in(&seal.kms.key_id, region).as_deref() == Some(own))
+}
+
+fn region_of(key_id: &str) -> Option<&str> {
+    key_id.strip_prefix("arn:")?.split(':').nth(2)
 }
 
 /// The client for a seal from [`locate`]. Credentials are read again each time, so a node that waits for its service picks up new ones.

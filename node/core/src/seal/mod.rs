@@ -12,6 +12,7 @@ pub(crate) mod gathering;
 mod key_file;
 pub mod kms;
 mod kms_clients;
+mod kms_rotation;
 mod new_seal;
 pub mod peers;
 pub mod phases;

@@ -27,6 +27,13 @@ pub(crate) struct Staged {
     since: Instant,
 }
 
+impl Staged {
+    /// Whether it can still be confirmed.
+    pub(super) fn is_pending(&self) -> bool {
+        self.since.elapsed() < STAGED_TIME
+    }
+}
+
 pub fn texts(given: &[String]) -> Vec<Zeroizing<String>> {
     given.iter().map(|text| Zeroizing::new(text.clone())).collect()
 }
@@ -59,7 +66,7 @@ impl Rotation {
     pub async fn confirm(&self, request: v1::ConfirmRekeyRequest) -> Result<(u64, u64), Refused> {
         let mut turn = self.turn.lock().await;
         self.check_leading()?;
-        let staged = turn.as_ref().filter(|staged| staged.id == request.id && staged.since.elapsed() < STAGED_TIME);
+        let staged = turn.as_ref().filter(|staged| staged.id == request.id && staged.is_pending());
         let staged = staged.ok_or_else(|| {
             Refused::failed_precondition("no rekey with this id is in progress on this node: start the rekey again")
         })?;

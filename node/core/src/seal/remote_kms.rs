@@ -41,10 +41,19 @@ impl Rotation {
 impl RemoteKms {
     /// Has the owner run [`Keeper::encrypt`].
     pub(super) async fn encrypt(&self, keeper: &Keeper, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
+        self.ask(keeper, key, is_one_of_several, false).await
+    }
+
+    /// Has the owner run [`Keeper::rewrap`].
+    pub(super) async fn rewrap(&self, keeper: &Keeper, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
+        self.ask(keeper, key, is_one_of_several, true).await
+    }
+
+    async fn ask(&self, keeper: &Keeper, key: &Key, is_one_of_several: bool, only_if_rotated: bool) -> Result<KmsSeal, Refused> {
         let (held, with) = (self.custody.unsealed(), SealedWith::Kms(kms_clients::parse(&self.name)?));
         let key = SealKey::from_service(key.duplicate(), with).map_err(failed)?;
         let handover = key.hand_over(&held.ring, &held.file.cluster(), NO_GENERATION, &*keeper.entropy());
-        let request = EncryptSealKeyRequest { handover: handover.into(), is_one_of_several };
+        let request = EncryptSealKeyRequest { handover: handover.into(), is_one_of_several, only_if_rotated };
         let answer = self.peers.encrypt_seal_key(&self.owner, request).await.map_err(failed)?;
         let seal: KmsSeal = serde_json::from_slice(&answer.seal).map_err(failed)?;
         if seal.name() != self.name {
@@ -64,7 +73,14 @@ pub(super) async fn encrypt_for_peer(
     let (seal, held) = (kms_clients::parse(name)?, custody.unsealed());
     let (cluster, with) = (held.file.cluster(), SealedWith::Kms(seal.clone()));
     let key = SealKey::take_over(&request.handover, &held.ring, &cluster, NO_GENERATION, &with).map_err(failed)?;
-    let seal = keeper.encrypt(&seal, cluster, key.key(), request.is_one_of_several).await?;
+    let seal = if request.only_if_rotated {
+        // The entry of an older file may hold another seal key.
+        let current = held.file.kms_seals().into_iter().find(|seal| seal.name() == name && held.key.key() == key.key());
+        let current = current.ok_or_else(|| failed("this node does not have the current seal file yet"))?;
+        keeper.rewrap(current, cluster, key.key(), request.is_one_of_several).await?
+    } else {
+        keeper.encrypt(&seal, cluster, key.key(), request.is_one_of_several).await?
+    };
     Ok(EncryptSealKeyResponse { seal: serde_json::to_vec(&seal).map_err(failed)?.into() })
 }
 

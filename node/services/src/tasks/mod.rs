@@ -79,6 +79,7 @@ impl Managed {
 
 /// Starts the managers of keys; they end at `stop`.
 pub fn start(managed: Managed, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
+    until(stop, tasks, managed.rotation.clone().follow_kms_keys());
     let keeping = keeping::run(managed.clone());
     let rewrapping = rewrap::run(managed);
     until(stop, tasks, keeping);

@@ -9,7 +9,10 @@ use crate::stores::http::{self, Effect};
 use crate::stores::{ErrorKind, StoreContext, StoreError, StoreKind, StoreSettings};
 
 /// A client of AWS KMS in one region.
-pub struct KmsClient(Session);
+pub struct KmsClient {
+    session: Session,
+    region: String,
+}
 
 impl KmsClient {
     /// `region` and `endpoint` default to the node's AWS settings.
@@ -23,15 +26,22 @@ impl KmsClient {
             region => region,
         };
         let region = region.ok_or_else(|| StoreError::misconfigured("no region: name it in the settings or in AWS_REGION"))?;
-        let settings = StoreSettings::parse(StoreKind::Aws, &[("region".to_owned(), region)].into());
+        let settings = StoreSettings::parse(StoreKind::Aws, &[("region".to_owned(), region.clone())].into());
         let settings = settings.map_err(|_| StoreError::misconfigured("the region must be a name such as eu-west-1"))?;
-        Session::with(&settings, endpoint, None, context.into_parts(&settings)?.0, config).map(KmsClient)
+        Session::with(&settings, endpoint, None, context.into_parts(&settings)?.0, config)
+            .map(|session| KmsClient { session, region })
+    }
+
+    /// The region that was given or found.
+    #[must_use]
+    pub fn region(&self) -> &str {
+        &self.region
     }
 
     /// Where requests go.
     #[must_use]
     pub fn address(&self) -> &str {
-        &self.0.address
+        &self.session.address
     }
 
     /// The result of an action, or the code and the explanation with which KMS refused it.
@@ -39,8 +49,8 @@ impl KmsClient {
     /// # Errors
     /// `Unauthenticated` without usable credentials. Otherwise KMS was not reached, failed, or is throttling.
     pub async fn call(&self, action: &str, request: &Value) -> Result<Result<Value, (String, String)>, StoreError> {
-        self.0.keys().await.map_err(|error| StoreError::new(ErrorKind::Unauthenticated, error.message))?;
-        let response = self.0.send(action, request, Effect::Reads).await?;
+        self.session.keys().await.map_err(|error| StoreError::new(ErrorKind::Unauthenticated, error.message))?;
+        let response = self.session.send(action, request, Effect::Reads).await?;
         match code(&response) {
             "" => response.into_body().map(Ok),
             code => Ok(Err((code.to_owned(), response.explanation()))),

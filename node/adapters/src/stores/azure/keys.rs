@@ -32,15 +32,23 @@ impl KeyVaultKey {
         Ok(KeyVaultKey { session, url: format!("{}/keys/{}", settings.address(), escape(name)) })
     }
 
+    /// The version that wraps new values.
+    ///
+    /// # Errors
+    /// `Invalid` if the key is missing or cannot be used.
+    pub async fn current_version(&self) -> Result<String, StoreError> {
+        let current = self.send(Method::GET, "", None).await?;
+        Ok(required(&current["key"], "kid")?.rsplit('/').next().unwrap_or_default().to_owned())
+    }
+
     /// Returns `VERSION:CIPHERTEXT`: only the version that wrapped a value unwraps it.
     ///
     /// # Errors
     /// `Invalid` if the key is missing or cannot be used.
     pub async fn wrap_key(&self, plaintext: &SecretBytes) -> Result<String, StoreError> {
-        let current = self.send(Method::GET, "", None).await?;
-        let version = required(&current["key"], "kid")?.rsplit('/').next().unwrap_or_default();
+        let version = self.current_version().await?;
         let encoded = BASE64URL_NOPAD.encode(plaintext.expose());
-        let wrapped = self.apply(version, "wrapkey", &encoded).await.map_err(|error| error.redact(&encoded))?;
+        let wrapped = self.apply(&version, "wrapkey", &encoded).await.map_err(|error| error.redact(&encoded))?;
         Ok(format!("{version}:{}", required(&wrapped, "value")?))
     }
 

@@ -49,14 +49,28 @@ impl CloudKmsKey {
         Ok(self.call("decrypt", json!({ "ciphertext": BASE64.encode(ciphertext) }), context, "plaintext").await?.into())
     }
 
-    async fn call(&self, operation: &str, mut body: Value, context: &[u8], field: &'static str) -> Result<Vec<u8>, StoreError> {
+    /// Whether the key's primary version made this ciphertext.
+    ///
+    /// # Errors
+    /// As [`decrypt`](Self::decrypt).
+    pub async fn uses_primary(&self, ciphertext: &[u8], context: &[u8]) -> Result<bool, StoreError> {
+        let result = self.send("decrypt", json!({ "ciphertext": BASE64.encode(ciphertext) }), context).await?;
+        // Google omits a field that is false.
+        Ok(result["usedPrimary"].as_bool().unwrap_or(false))
+    }
+
+    async fn call(&self, operation: &str, body: Value, context: &[u8], field: &'static str) -> Result<Vec<u8>, StoreError> {
+        let result = self.send(operation, body, context).await?;
+        BASE64.decode(required(&result, field)?.as_bytes()).map_err(|_| StoreError::malformed(field))
+    }
+
+    async fn send(&self, operation: &str, mut body: Value, context: &[u8]) -> Result<Value, StoreError> {
         body["additionalAuthenticatedData"] = BASE64.encode(context).into();
         let response = self.session.send(Method::POST, &format!("{}:{operation}", self.url), Some(&body)).await?;
-        let result = match status(&response) {
-            "NOT_FOUND" => return Err(response.error(ErrorKind::Invalid, "answered: key not found")),
-            "FAILED_PRECONDITION" => return Err(response.error(ErrorKind::Invalid, "answered: key not usable")),
-            _ => response.into_body()?,
-        };
-        BASE64.decode(required(&result, field)?.as_bytes()).map_err(|_| StoreError::malformed(field))
+        match status(&response) {
+            "NOT_FOUND" => Err(response.error(ErrorKind::Invalid, "answered: key not found")),
+            "FAILED_PRECONDITION" => Err(response.error(ErrorKind::Invalid, "answered: key not usable")),
+            _ => response.into_body(),
+        }
     }
 }

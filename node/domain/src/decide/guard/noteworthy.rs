@@ -17,6 +17,7 @@ use crate::token::Token;
 
 const COPY_OF_OLD_SEAL: &str =
     "; back up a node's seal.json again, because the copy kept for restores opens only with the old seal";
+const COPY_OF_OLD_VERSION: &str = "; back up a node's seal.json again before you disable an old version of its KMS key";
 const OLD_SEAL_SECTION: &str = "operate/alerts.md#the-copy-of-the-seal-is-old";
 
 /// The alert that goes with an event, decided on `state`.
@@ -66,7 +67,14 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
         KeysEvent::SealChanged { seal } => {
             // A new root key changes the seal file, too, but has its own alert about the copy.
             let is_another = state.keys.seal().is_some_and(|before| (&before.kind, &before.set) != (&seal.kind, &seal.set));
-            let aside = if is_another { with_manual(COPY_OF_OLD_SEAL, OLD_SEAL_SECTION) } else { String::new() };
+            let has_kms = !matches!(seal.kind.as_str(), "key-file" | "passphrase" | "shamir");
+            let aside = if is_another {
+                with_manual(COPY_OF_OLD_SEAL, OLD_SEAL_SECTION)
+            } else if has_kms {
+                with_manual(COPY_OF_OLD_VERSION, OLD_SEAL_SECTION)
+            } else {
+                String::new()
+            };
             let text = format!("the seal was changed: it is {} now, generation {}{aside}", seal.kind, seal.generation);
             (AlertKind::Seal, Severity::Warning, format!("the seal, generation {}", seal.generation), text)
         }
