@@ -35,7 +35,7 @@ fn gather(engine: &Engine, view: &View, now: Stamp) -> Vec<AreaUpkeep> {
         };
         let upkeep = kept(engine, home, name, key).transpose().or_else(trimmed).or_else(|| {
             let has_room = key.versions.len() < limits::TRANSIT_VERSIONS_MAX;
-            let is_due = has_room && key.due().is_some_and(|due| due <= now);
+            let is_due = has_room && view.state.areas().transit.due(&home.about.name, name).is_some_and(|due| due <= now);
             is_due.then(|| rotated(engine, home, name, key))
         })?;
         upkeep.inspect_err(|why| tracing::warn!(key = %name, why, "the maintenance of a transit key failed")).ok()

@@ -215,6 +215,24 @@ impl TransitKey {
         (self.terms.rotate_every_ms > 0).then(|| newest.created.plus_ms(self.terms.rotate_every_ms))
     }
 
+    /// For a key of identity tokens: when each version begins to sign, and when the next one is due.
+    ///
+    /// Verifiers cache the key set, so a scheduled version is created ahead by half the period, at most a day. One that was created before it
+    /// was due is a manual rotation, which may follow a leak, and signs from its creation.
+    #[must_use]
+    pub fn signing_schedule(&self) -> (Vec<(u32, Stamp)>, Option<Stamp>) {
+        let period_ms = self.terms.rotate_every_ms;
+        let lead_ms = (period_ms / 2).min(24 * 60 * 60 * 1000);
+        let (mut starts, mut due) = (Vec::new(), None::<Stamp>);
+        for version in self.versions.values() {
+            let is_scheduled = due.is_some_and(|due| due <= version.created);
+            let start = version.created.plus_ms(if is_scheduled { lead_ms } else { 0 });
+            starts.push((version.number, start));
+            due = Some(start.plus_ms(period_ms - lead_ms));
+        }
+        (starts, self.due().and(due))
+    }
+
     /// Whether the cluster may add versions of its own.
     #[must_use]
     pub fn may_rotate(&self) -> bool {

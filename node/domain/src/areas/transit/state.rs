@@ -47,10 +47,16 @@ impl Transit {
     /// as long at most as one of them signs.
     #[must_use]
     pub fn surplus(&self, environment: &EnvironmentName, key: &SecretPath) -> Option<u32> {
-        let is_of_identity = environment.as_str() == HOME && key.as_str().starts_with("identity/");
-        let known = self.key(environment, key).filter(|_| is_of_identity)?;
+        let known = self.key(environment, key).filter(|_| signs_identity_tokens(environment, key))?;
         let is_full = known.versions.len() >= 2 * limits::SIGNING_VERSIONS_KEPT;
         is_full.then(|| known.newest().saturating_sub(u32::try_from(limits::SIGNING_VERSIONS_KEPT).unwrap_or(u32::MAX)))
+    }
+
+    /// When the cluster adds the next version of a key.
+    #[must_use]
+    pub fn due(&self, environment: &EnvironmentName, key: &SecretPath) -> Option<crate::ids::Stamp> {
+        let known = self.key(environment, key)?;
+        if signs_identity_tokens(environment, key) { known.signing_schedule().1 } else { known.due() }
     }
 
     /// How many keys an environment has.
@@ -275,4 +281,8 @@ impl Area for Transit {
         let mut versions = self.keys(environment).flat_map(|(_, key)| key.versions.values());
         versions.any(|known| known.sealed.seal.key_version == version).then_some("a transit key")
     }
+}
+
+fn signs_identity_tokens(environment: &EnvironmentName, key: &SecretPath) -> bool {
+    environment.as_str() == HOME && key.as_str().starts_with("identity/")
 }

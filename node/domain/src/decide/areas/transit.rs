@@ -83,7 +83,8 @@ pub(super) fn upkeep(state: &State, context: &Context, upkeep: &TransitUpkeep) -
         }
         TransitUpkeep::Rotate { environment, key, version } => {
             let on = Target::new(environment, key, Deed::Rotate)?;
-            if known(state, &on)?.due().is_none_or(|due| due > context.stamp) {
+            known(state, &on)?;
+            if state.areas.transit.due(environment, key).is_none_or(|due| due > context.stamp) {
                 return Err(Rejection::invalid("the key is not due for rotation yet"));
             }
             rotate(state, on, version)

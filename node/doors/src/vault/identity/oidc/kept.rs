@@ -42,6 +42,8 @@ pub(super) struct Settings {
     /// A version, and the maximum verification time of this version and all before it, in seconds. A rotation can set it, because a lost
     /// key has to be believed for less time than others.
     pub(super) hurried: Option<(u32, u64)>,
+    /// The newest version when the period last changed, and when it begins to sign. A new period must not move that.
+    pub(super) pinned: Option<(u32, Stamp)>,
 }
 
 impl Settings {
@@ -52,6 +54,7 @@ impl Settings {
             verification_seconds: DAY_SECONDS,
             clients: Vec::new(),
             hurried: None,
+            pinned: None,
         }
     }
 
@@ -60,12 +63,14 @@ impl Settings {
         // One text would be too short for many clients.
         let clients: String =
             entry.iter().filter(|(name, _)| name.starts_with("clients")).map(|(_, part)| part.as_str()).collect();
+        let pinned = entry.get("pinned").and_then(|text| text.split_once(' '));
         let hurried = entry.get("hurried").and_then(|text| text.split_once(' '));
         Settings {
             algorithm: entry.get("algorithm").cloned().unwrap_or_default(),
             rotation_seconds: number("rotation_seconds").unwrap_or(DAY_SECONDS),
             verification_seconds: number("verification_seconds").unwrap_or(DAY_SECONDS),
             clients: clients.split(',').filter(|id| !id.is_empty()).map(str::to_owned).collect(),
+            pinned: pinned.and_then(|(version, start)| Some((version.parse().ok()?, Stamp(start.parse().ok()?)))),
             hurried: hurried.and_then(|(version, seconds)| Some((version.parse().ok()?, seconds.parse().ok()?))),
         }
     }
@@ -78,6 +83,7 @@ impl Settings {
         ]
         .into();
         entry.extend(self.hurried.map(|(version, seconds)| ("hurried".to_owned(), format!("{version} {seconds}"))));
+        entry.extend(self.pinned.map(|(version, start)| ("pinned".to_owned(), format!("{version} {}", start.0))));
         let (mut rest, mut number) = (self.clients.join(","), 0);
         while !rest.is_empty() {
             let more = rest.split_off(rest.floor_char_boundary(CUSTOM_VALUE_BYTES_MAX));
@@ -95,14 +101,35 @@ impl Settings {
         ALGORITHMS.iter().find(|(word, ..)| *word == self.algorithm).map(|(_, kind, hash)| (*kind, *hash))
     }
 
-    /// The versions by which signatures are checked: the newest, and each that signed a while ago.
+    /// When each version begins to sign.
+    pub(super) fn starts(&self, key: &TransitKey) -> Vec<(u32, Stamp)> {
+        let (starts, _) = key.signing_schedule();
+        starts.into_iter().map(|start| self.pinned.filter(|pinned| pinned.0 == start.0).unwrap_or(start)).collect()
+    }
+
+    /// The version that signs: the newest, unless it is only published so far and the one before it was not withdrawn.
+    pub(super) fn signer(&self, key: &TransitKey, now: Stamp) -> u32 {
+        let is_withdrawn =
+            |number: u32| self.hurried.is_some_and(|(up_to, _)| number <= up_to) || key.to_protect(number, "signing").is_err();
+        let is_ahead =
+            |number: u32, start: Stamp| key.versions.get(&number).is_some_and(|version| now.max(version.created) < start);
+        match self.starts(key)[..] {
+            [.., (before, _), (newest, start)] if is_ahead(newest, start) && !is_withdrawn(before) => before,
+            _ => key.newest(),
+        }
+    }
+
+    /// The versions by which signatures are checked: the one that signs, the next one, and each that signed a while ago.
     pub(super) fn believed<'a>(&self, key: &'a TransitKey, now: Stamp) -> Vec<&'a Arc<KeyVersion>> {
-        let newest = key.newest();
+        let starts = self.starts(key);
         let is_believed = |version: &Arc<KeyVersion>| {
-            let Some(next) = key.versions.get(&(version.number + 1)) else { return version.number == newest };
-            let hurried = self.hurried.filter(|(up_to, _)| version.number <= *up_to).map(|(_, seconds)| seconds);
-            let seconds = hurried.unwrap_or(u64::MAX).min(self.verification_seconds);
-            now < next.created.plus_ms(seconds.saturating_mul(1000))
+            let later = starts.iter().filter(|(number, _)| *number > version.number);
+            let Some(replaced) = later.map(|(_, start)| *start).min() else { return true };
+            let hurried = self.hurried.filter(|(up_to, _)| version.number <= *up_to);
+            let withdrawn = hurried.and_then(|(up_to, seconds)| {
+                Some(key.versions.get(&(up_to + 1))?.created.min(replaced).plus_ms(seconds.saturating_mul(1000)))
+            });
+            now < replaced.plus_ms(self.verification_seconds.saturating_mul(1000)) && withdrawn.is_none_or(|end| now < end)
         };
         key.versions.values().filter(|version| is_believed(version)).collect()
     }
@@ -188,11 +215,31 @@ mod tests {
     #[test]
     fn settings_come_back_as_they_were_written_however_many_clients_there_are() {
         let clients = (0..100).map(|number| format!("{number:026}")).collect();
-        let settings = Settings { clients, hurried: Some((3, 0)), ..Settings::new() };
+        let settings = Settings { clients, hurried: Some((3, 0)), pinned: Some((4, Stamp(5))), ..Settings::new() };
         let written = settings.written();
         assert!(written.values().all(|value| value.len() <= CUSTOM_VALUE_BYTES_MAX));
         assert_eq!(Settings::read(&written), settings);
         assert!(settings.lets_sign(&format!("{:026}", 99)) && !settings.lets_sign("other"));
+    }
+
+    #[test]
+    fn a_scheduled_version_is_published_before_it_signs_and_a_manual_one_signs_at_once() {
+        let hour = |hour: u64| Stamp(hour * 3_600_000_000);
+        let mut key = TransitKey { versions: [version(1, 0), version(2, 12)].into_iter().collect(), ..Default::default() };
+        key.terms.rotate_every_ms = DAY_SECONDS * 1000;
+        let settings = Settings { verification_seconds: 3600, ..Settings::new() };
+        let seen =
+            |settings: &Settings, key: &TransitKey, at| (settings.signer(key, hour(at)), settings.believed(key, hour(at)).len());
+        assert_eq!([12, 23, 24, 25].map(|at| seen(&settings, &key, at)), [(1, 2), (1, 2), (2, 2), (2, 1)]);
+        assert_eq!(key.signing_schedule().1, Some(hour(36)));
+        assert_eq!(seen(&Settings { hurried: Some((1, 0)), ..settings.clone() }, &key, 13), (2, 1));
+
+        let pinned = Settings { pinned: settings.starts(&key).pop(), ..settings.clone() };
+        key.terms.rotate_every_ms *= 7;
+        assert_eq!(seen(&pinned, &key, 23), (1, 2), "a new period invalidates no token");
+        key.terms.rotate_every_ms /= 7;
+        key.versions.insert(3, version(3, 15).1);
+        assert_eq!([15, 16].map(|at| seen(&settings, &key, at)), [(3, 3), (3, 1)]);
     }
 
     #[test]

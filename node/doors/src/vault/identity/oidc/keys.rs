@@ -1,6 +1,6 @@
 //! `identity/oidc/key/`: the keys that sign, and how long each version of one is believed.
 
-use super::kept::{DEFAULT, KEYS, Settings, at, check, roles_of_key, settings};
+use super::kept::{DEFAULT, KEYS, Settings, at, check, found, roles_of_key, settings};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::Call;
 use crate::vault::shelf::HOME;
@@ -33,12 +33,17 @@ pub(super) async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answ
     check(vault, call).await?;
     let before = settings(vault, name);
     let known = before.clone().unwrap_or_else(Settings::new);
+    // Another algorithm is another key, whose versions begin at 1 again.
+    let is_same_key = algorithm.as_ref().is_none_or(|algorithm| *algorithm == known.algorithm);
+    let rescheduled = found(vault, name, &known).filter(|_| rotation.is_some_and(|seconds| seconds != known.rotation_seconds));
+    let pinned = rescheduled.and_then(|key| known.starts(&key).pop()).or(known.pinned);
     let after = Settings {
         algorithm: algorithm.unwrap_or(known.algorithm),
         rotation_seconds: rotation.unwrap_or(known.rotation_seconds),
         verification_seconds: verification.unwrap_or(known.verification_seconds),
         clients: clients.unwrap_or(known.clients),
-        hurried: known.hurried,
+        hurried: known.hurried.filter(|_| is_same_key),
+        pinned: pinned.filter(|_| is_same_key),
     };
     check_settings(vault, name, &after).map_err(|why| Refusal::bad(why).recorded())?;
     make(vault, call, name, &after).await?;

@@ -52,7 +52,10 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Answe
         .map(|(name, value)| (name.to_owned(), value)),
     );
     let key = kept::found(vault, &role.key, &settings).ok_or_else(|| bad(format!("key {:?} not found", role.key)))?;
-    let version = key.to_protect(0, "signing").map_err(|rejection| bad(rejection.to_string()))?;
+    // An older node counts a version's verification time from the creation of the next one.
+    let is_upgraded = vault.door.view().state.members().level() >= node_domain::operation::MAINTENANCE_LEVEL;
+    let number = if is_upgraded { settings.signer(&key, call.now) } else { key.newest() };
+    let version = key.to_protect(number, "signing").map_err(|rejection| bad(rejection.to_string()))?;
     let header = json!({ "alg": settings.algorithm, "kid": published::key_id(version) });
     let text = format!("{}.{}", jwk::text(header.to_string()), jwk::text(Value::Object(claims).to_string()));
     let signed =
