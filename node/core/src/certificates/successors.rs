@@ -9,9 +9,9 @@ use super::{certificates, first_end};
 
 /// The line before each successor.
 pub(crate) const SEPARATOR: &str = "# holdfast: the next key and certificate";
-/// Days between the beginnings of two certificates.
+/// Days between the ends of two certificates.
 pub(crate) const INTERVAL_DAYS: i64 = 240;
-/// Days left when the successor takes over. It has then been valid for as long, so clocks may differ by that much in either direction.
+/// Days left when the successor takes over. Clients accept a node whose clock is behind by less.
 pub(crate) const RENEW_AT_DAYS: i64 = 60;
 pub(super) const DAY_SECONDS: i64 = 86_400;
 
@@ -27,7 +27,7 @@ pub(super) fn select(certificate: &mut Vec<u8>, key: &mut Vec<u8>, day: i64) -> 
     let (mut chosen, mut has_successor) = (0, false);
     for (at, section) in sections.iter().enumerate() {
         let Ok((end, begin)) = first_end("tls", section) else { continue };
-        // After a damaged section there is a gap. The last good certificate then runs out with the usual warnings.
+        // After damaged sections there may be a gap. The last good certificate then runs out with the usual warnings.
         if at > 0 && begin / DAY_SECONDS > day {
             break;
         }
@@ -59,12 +59,12 @@ mod tests {
     #[test]
     fn for_as_long_as_the_ca_lasts_the_certificate_is_far_from_both_of_its_ends() {
         let [first, keys, _] = files();
-        for day in (60..=3650).step_by(10).map(|days| today() + days) {
+        for day in (0..=3650).step_by(10).map(|days| today() + days) {
             let mut certificate = first.clone();
             select(&mut certificate, &mut keys.clone(), day);
             let (end, begin) = first_end("tls", &certificate).unwrap();
             let (end, begin) = (end / DAY_SECONDS, begin / DAY_SECONDS);
-            assert!(day - begin >= 60 && end - day >= 60 && end - begin <= 366, "{begin} {day} {end}");
+            assert!(begin <= today().max(day - 365) && end - day >= 60 && end - begin <= 825, "{begin} {day} {end}");
         }
     }
 
@@ -80,7 +80,7 @@ mod tests {
     fn a_missing_successor_is_not_promised_and_the_next_one_is_not_used_early() {
         let [first, keys, _] = files();
         let mut sections: Vec<&str> = std::str::from_utf8(&keys).unwrap().split(SEPARATOR).collect();
-        sections[1] = "\ndamaged\n";
+        sections[1..4].fill("\ndamaged\n");
         let mut certificate = first.clone();
         assert!(!select(&mut certificate, &mut sections.join(SEPARATOR).into_bytes(), today() + 350));
         assert_eq!(certificate, first);

@@ -12,7 +12,7 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 use x509_parser::pem::Pem;
 
-/// How long one certificate of a node is valid.
+/// How long the first certificate of a node is valid.
 const NODE_DAYS: i64 = 365;
 /// The authority changes by hand only, and seldom.
 const AUTHORITY_DAYS: i64 = 10 * 365;
@@ -153,7 +153,9 @@ fn with_successors(
         let mut params = CertificateParams::new(names.to_vec())?;
         params.distinguished_name.push(DnType::CommonName, common_name);
         params.use_authority_key_identifier_extension = true;
-        good_for(&mut params, from, NODE_DAYS)?;
+        // A successor is valid a year early, so that a node whose clock is in the wrong year stays reachable. Apple allows 825 days in all.
+        let early = from.min(NODE_DAYS);
+        good_for(&mut params, from - early, early + NODE_DAYS)?;
         let key = KeyPair::generate()?;
         Ok::<_, KitError>((params.signed_by(&key, authority)?.pem(), key.serialize_pem()))
     };

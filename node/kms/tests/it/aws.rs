@@ -120,6 +120,7 @@ async fn what_was_encrypted_under_an_alias_opens_when_the_alias_leads_to_another
     let endpoint = endpoint.await;
     let opened = connect("alias/holdfast", &endpoint).await.decrypt(&[1; 64], &Context::of_cluster([1; 16])).await.unwrap();
     assert_eq!(opened.expose(), &[0; 32]);
+    assert!(connect("alias/holdfast", &endpoint).await.is_rotated(&[1; 64], &Context::of_cluster([1; 16])).await.unwrap());
     // A key that was named by itself is the one that is meant.
     let refused =
         connect("00000000-0000-0000-0000-000000000000", &endpoint).await.decrypt(&[1; 64], &Context::of_cluster([1; 16])).await;

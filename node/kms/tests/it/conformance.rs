@@ -33,6 +33,7 @@ async fn a_seal_key_comes_back(world: &World<'_>) {
     let (key, context) = (Key::generate(&OsEntropy), Context::of_cluster(HERE));
     let encrypted = world.kms.encrypt(&key, &context).await.unwrap();
     assert!(!encrypted.windows(32).any(|window| window == key.expose()), "the ciphertext holds the key");
+    assert!(!world.kms.is_rotated(&encrypted, &context).await.unwrap());
     assert_eq!(world.kms.decrypt(&encrypted, &context).await.unwrap(), key);
     assert_eq!(world.again.decrypt(&encrypted, &context).await.unwrap(), key);
     let twice = world.kms.encrypt(&key, &context).await.unwrap();
