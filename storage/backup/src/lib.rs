@@ -13,10 +13,12 @@ pub mod audit;
 mod check;
 mod entry;
 mod names;
+mod owner;
 mod prune;
 mod restorable;
 mod scratch;
 mod set;
+mod signed;
 mod store;
 mod succession;
 mod timelines;
@@ -25,6 +27,7 @@ mod variables;
 pub use check::{CheckedEntry, EntryFault, Keys, check_entry, check_file};
 pub use entry::{ENTRY_EXTENSION, Entry, EntryError, EntryKind, file_name};
 pub use names::SnapshotName;
+pub use owner::{Liveness, Owner, OwnerLock};
 pub use prune::{Keep, doomed};
 pub use restorable::Restorable;
 pub use scratch::{keep_scratch_beside, keep_scratch_on_disk};
@@ -33,7 +36,7 @@ pub use storage::{
     RealDisk,
     snapshot::{Checked, Contents, SnapshotError, SnapshotHeader, StatePoint},
 };
-pub use store::{CONTINUOUS_FILES_MAX, LocalCopy, Store, StoreError, without_credentials};
-pub use succession::Succession;
+pub use store::{Abandoned, CONTINUOUS_FILES_MAX, LocalCopy, Store, StoreError, without_credentials};
+pub use succession::{Revocation, Succession};
 pub use timelines::TimelineError;
 pub use variables::{bare_value, is_of_a_service, is_store_variable};

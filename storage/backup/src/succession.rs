@@ -2,14 +2,18 @@
 //!
 //! ```text
 //! timelines/CLUSTER/EPOCH.succession      a line of JSON, and a line with its signature
+//! timelines/CLUSTER/EPOCH.revoked         the same; an operator has declared that timeline a mistake
 //! ```
 
+use crate::signed;
 use crate::store::{Store, StoreError};
 use serde::{Deserialize, Serialize};
-use storage_crypto::{PublicKey, Signer, hex};
+use storage_crypto::Signer;
 
 const EXTENSION: &str = ".succession";
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/succession\n";
+const REVOKED_EXTENSION: &str = ".revoked";
+const REVOKED_CONTEXT: &[u8] = b"holdfast/v1/revoked succession\n";
 /// A record with the longest lists of epochs takes 2 KiB.
 const BYTES_MAX: u64 = 16 << 10;
 /// Only the newest records are read. Each one repeats the epochs that the earlier ones supersede.
@@ -37,25 +41,48 @@ pub struct Succession {
     pub promoted: Vec<u64>,
     /// The public key that signs the cluster's snapshots.
     pub signer: String,
+    /// An operator has asked for it to replace a cluster that may still run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_takeover: bool,
+    /// Its location also has a [`Revocation`] of it.
+    #[serde(skip)]
+    pub is_revoked: bool,
+}
+
+/// Withdraws a succession record, which may be impossible to delete.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Revocation {
+    /// The cluster, in hexadecimal.
+    pub cluster: String,
+    /// The timeline that supersedes nothing any more.
+    pub epoch: u32,
+    /// The public key that signs the cluster's snapshots.
+    pub signer: String,
+}
+
+impl Revocation {
+    fn path(&self) -> String {
+        format!("{}/{}{REVOKED_EXTENSION}", folder(&self.cluster), self.epoch)
+    }
 }
 
 impl Succession {
     /// The record as it is stored and sent.
     #[must_use]
     pub fn sign(&self, signer: &Signer) -> Vec<u8> {
-        let json = serde_json::to_vec(self).expect("texts and numbers always serialize");
-        let signature = signer.sign(&[SIGNED_CONTEXT, &json].concat());
-        [&json[..], b"\n", hex::encode(&signature).as_bytes(), b"\n"].concat()
+        signed::sign(self, SIGNED_CONTEXT, signer)
     }
 
     /// Reads a record that is signed by the key it names. The caller must check that `signer` is the cluster's.
     #[must_use]
     pub fn parse(bytes: &[u8]) -> Option<Succession> {
-        let (json, signature) = str::from_utf8(bytes).ok()?.split_once('\n')?;
-        let record: Succession = serde_json::from_str(json).ok()?;
-        let signature = hex::decode(signature.trim_end()).ok()?.try_into().ok()?;
-        let signed = [SIGNED_CONTEXT, json.trim_end().as_bytes()].concat();
-        PublicKey::parse(&record.signer)?.verify(&signed, &signature).then_some(record)
+        signed::parse::<Succession>(bytes, SIGNED_CONTEXT, |record| record.signer.as_str())
+    }
+
+    /// What would withdraw it.
+    #[must_use]
+    pub fn revocation(&self) -> Revocation {
+        Revocation { cluster: self.cluster.clone(), epoch: self.epoch, signer: self.signer.clone() }
     }
 }
 
@@ -66,16 +93,40 @@ impl Store {
     /// When the store cannot be read.
     pub async fn successions(&self, cluster: &str, from_epoch: u32) -> Result<Vec<Succession>, StoreError> {
         let (folder, mut names, mut records) = (folder(cluster), Vec::new(), Vec::new());
+        let mut revoked: Vec<u32> = Vec::new();
         for (name, bytes) in self.list_folder(Some(&folder)).await? {
+            revoked.extend(name.strip_suffix(REVOKED_EXTENSION).and_then(|epoch| epoch.parse::<u32>().ok()));
             let epoch = name.strip_suffix(EXTENSION).and_then(|epoch| epoch.parse::<u32>().ok());
             names.extend(epoch.filter(|epoch| *epoch >= from_epoch && bytes <= BYTES_MAX).map(|epoch| (epoch, name)));
         }
         names.sort_unstable();
         for (epoch, name) in names.into_iter().rev().take(RECORDS_MAX) {
             let record = Succession::parse(&self.read_object(&format!("{folder}/{name}")).await?);
-            records.extend(record.filter(|record| record.epoch == epoch && record.cluster == cluster));
+            let Some(record) = record.filter(|record| record.epoch == epoch && record.cluster == cluster) else { continue };
+            let is_revoked = revoked.contains(&epoch) && self.has_revocation(&record.revocation()).await?;
+            records.push(Succession { is_revoked, ..record });
         }
         Ok(records)
+    }
+
+    /// Whether this revocation is stored, with an intact signature.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub async fn has_revocation(&self, revocation: &Revocation) -> Result<bool, StoreError> {
+        let Some(bytes) = self.read_if_present(&revocation.path(), BYTES_MAX).await? else { return Ok(false) };
+        Ok(signed::parse::<Revocation>(&bytes, REVOKED_CONTEXT, |found| found.signer.as_str()).as_ref() == Some(revocation))
+    }
+
+    /// Stores a revocation, unless it is there already.
+    ///
+    /// # Errors
+    /// When the store refuses.
+    pub async fn put_revocation(&self, revocation: &Revocation, signer: &Signer) -> Result<(), StoreError> {
+        if self.has_revocation(revocation).await? {
+            return Ok(());
+        }
+        self.write_object(&revocation.path(), signed::sign(revocation, REVOKED_CONTEXT, signer)).await
     }
 
     /// Stores a succession record.
@@ -87,7 +138,7 @@ impl Store {
     }
 }
 
-fn folder(cluster: &str) -> String {
+pub(crate) fn folder(cluster: &str) -> String {
     format!("timelines/{cluster}")
 }
 
@@ -108,6 +159,8 @@ mod tests {
             since_us: 5,
             supersedes: vec![1, 7],
             promoted: vec![4],
+            is_takeover: true,
+            is_revoked: false,
             signer: signer.public().to_string(),
         };
         let signed = record.sign(&signer);

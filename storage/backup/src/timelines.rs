@@ -63,9 +63,10 @@ impl BackupSet {
     }
 }
 
-/// A timeline that saved nothing is no candidate: there is nothing of it to restore.
+/// A timeline that saved nothing is no candidate: there is nothing of it to restore. Nor is a revoked one, if there is another.
 fn live<'a, 'b>(timelines: &'a [Timeline<'b>]) -> Result<&'a Timeline<'b>, TimelineError> {
-    let saved = || timelines.iter().filter(|timeline| !timeline.entries.is_empty());
+    let has_valid = timelines.iter().any(|timeline| !timeline.entries.is_empty() && !timeline.is_revoked());
+    let saved = || timelines.iter().filter(|timeline| !(timeline.entries.is_empty() || (has_valid && timeline.is_revoked())));
     let heads: Vec<_> = saved().filter(|timeline| !saved().any(|later| later.replaces(timeline))).collect();
     match heads[..] {
         [head] => Ok(head),
@@ -85,6 +86,10 @@ impl Timeline<'_> {
         // After a clock jump the earlier timeline's log time is ahead, which does not mean that it kept running.
         let written_us = |entry: &Entry| entry.stamp_us.min(entry.created_ms.saturating_mul(1000));
         earlier.epoch < self.epoch && earlier.entries.last().is_none_or(|newest| written_us(newest) <= deadline_us)
+    }
+
+    fn is_revoked(&self) -> bool {
+        self.record.is_some_and(|record| record.is_revoked)
     }
 
     fn includes(&self, epoch: u32) -> bool {
@@ -121,6 +126,8 @@ mod tests {
             since_us: 0,
             supersedes: supersedes.to_vec(),
             promoted: Vec::new(),
+            is_takeover: false,
+            is_revoked: false,
             signer,
         }
     }
@@ -148,6 +155,13 @@ mod tests {
         assert_eq!(followed(&entries, &[record()], None), Ok(vec![1, 7]));
         assert!(followed(&entries, &[Succession { signer: "another".into(), ..record() }], None).is_err());
         assert!(followed(&[saved(7, 2), saved(1, 60)], &[record()], None).is_err());
+    }
+
+    #[test]
+    fn a_revoked_timeline_is_followed_only_on_request() {
+        let (entries, records) = ([saved(1, 1), saved(7, 2)], [Succession { is_revoked: true, ..child_of_first(7, &[1]) }]);
+        assert_eq!(followed(&entries, &records, None), Ok(vec![1]));
+        assert_eq!(followed(&entries, &records, Some(7)), Ok(vec![1, 7]));
     }
 
     #[test]

@@ -151,6 +151,8 @@ pub(super) fn successions() -> Vec<Vec<u8>> {
         since_us: 5,
         supersedes: vec![1, 7],
         promoted: Vec::new(),
+        is_takeover: false,
+        is_revoked: false,
         signer: signer().public().to_string(),
     };
     let signed = record.sign(&signer());

@@ -1,6 +1,6 @@
 //! Reads which files a store has. A manifest is read again only when it or its file has changed.
 
-use super::{Store, StoreError, words};
+use super::{Abandoned, Store, StoreError, words};
 use crate::entry::{CONTINUOUS_FOLDER, ENTRY_BYTES_MAX, ENTRY_EXTENSION, Entry, position_in};
 use crate::set::BackupSet;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -15,7 +15,7 @@ const KINDS: [&str; 2] = [".full", ".increment"];
 
 /// What is known of the listed files, by the path of their manifest.
 pub(super) type Cache = BTreeMap<String, Cached>;
-type Listing = BTreeMap<String, ObjectMeta>;
+pub(super) type Listing = BTreeMap<String, ObjectMeta>;
 
 #[derive(Clone, Debug)]
 pub(super) struct Cached {
@@ -38,9 +38,7 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub async fn set(&self) -> Result<BackupSet, StoreError> {
-        let files = self.list_snapshots().await?;
-        self.cache.lock().retain(|path, known| known.entry.is_continuous || files.contains_key(path));
-        self.read_manifests(&files).await
+        Ok(self.snapshots().await?.0)
     }
 
     /// The snapshots and the continuous backup.
@@ -49,10 +47,39 @@ impl Store {
     /// When the store cannot be read.
     pub async fn whole_set(&self) -> Result<BackupSet, StoreError> {
         // In this order, every listed file finds the snapshot that it builds on.
-        let mut files = self.list_continuous().await?;
-        files.extend(self.list_snapshots().await?);
-        self.cache.lock().retain(|path, _| files.contains_key(path));
-        self.read_manifests(&files).await
+        let continuous = self.objects_from(CONTINUOUS_FOLDER, "", usize::MAX).await?;
+        self.with_snapshots(continuous).await
+    }
+
+    /// The snapshots, and one cluster's continuous backup from a record on. Earlier files cost no request.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub async fn set_from(&self, cluster: &str, epoch: u32, revision: u64) -> Result<BackupSet, StoreError> {
+        let (folder, start) = (format!("{CONTINUOUS_FOLDER}/{cluster}"), format!("{epoch:06}-{revision:020}"));
+        let continuous = self.objects_from(&folder, &start, usize::MAX).await?;
+        self.with_snapshots(continuous).await
+    }
+
+    async fn snapshots(&self) -> Result<(BackupSet, Abandoned), StoreError> {
+        let files = self.list_snapshots().await?;
+        self.cache.lock().retain(|path, known| known.entry.is_continuous || files.contains_key(path));
+        let mut set = self.read_manifests(&files).await?;
+        let abandoned = self.read_abandoned(&files, &set).await?;
+        abandoned.remove_from(&mut set);
+        Ok((set, abandoned))
+    }
+
+    async fn with_snapshots(&self, continuous: Vec<ObjectMeta>) -> Result<BackupSet, StoreError> {
+        let (mut set, abandoned) = self.snapshots().await?;
+        let files = self.newest_continuous(continuous, &abandoned);
+        self.cache.lock().retain(|path, known| !known.entry.is_continuous || files.contains_key(path));
+        let following = self.read_manifests(&files).await?;
+        set.entries = BackupSet::new([set.entries, following.entries].concat()).entries;
+        set.bad.extend(following.bad);
+        set.strays.extend(following.strays);
+        set.faults.extend(following.faults);
+        Ok(set)
     }
 
     /// Whether an entry's manifest is still there.
@@ -71,15 +98,14 @@ impl Store {
         }
     }
 
-    async fn list_snapshots(&self) -> Result<Listing, StoreError> {
+    pub(super) async fn list_snapshots(&self) -> Result<Listing, StoreError> {
         let listed = self.objects.list_with_delimiter(Some(&self.prefix)).await.map_err(self.failed("list", "files"))?;
         Ok(self.by_path(listed.objects))
     }
 
-    async fn list_continuous(&self) -> Result<Listing, StoreError> {
-        let listed = self.objects.list(Some(&self.location(CONTINUOUS_FOLDER))).try_collect::<Vec<_>>().await;
+    fn newest_continuous(&self, listed: Vec<ObjectMeta>, abandoned: &Abandoned) -> Listing {
         let (mut newest, mut counts) = (Listing::new(), BTreeMap::<_, usize>::new());
-        for (path, object) in self.by_path(listed.map_err(self.failed("list", CONTINUOUS_FOLDER))?).into_iter().rev() {
+        for (path, object) in self.by_path(listed).into_iter().rev().filter(|(path, _)| !abandoned.contains(path)) {
             let (Some((folder, _)), Some((epoch, _))) = (path.rsplit_once('/'), position_in(&path)) else { continue };
             let count = counts.entry((folder.to_owned(), epoch)).or_default();
             *count += 1;
@@ -88,7 +114,7 @@ impl Store {
                 newest.insert(path, object);
             }
         }
-        Ok(newest)
+        newest
     }
 
     fn by_path(&self, objects: Vec<ObjectMeta>) -> Listing {
@@ -98,7 +124,7 @@ impl Store {
         objects.into_iter().filter_map(|object| Some((path(&object)?, object))).collect()
     }
 
-    async fn read_manifests(&self, files: &Listing) -> Result<BackupSet, StoreError> {
+    pub(super) async fn read_manifests(&self, files: &Listing) -> Result<BackupSet, StoreError> {
         let mut reads = Vec::new();
         for (path, manifest) in files {
             if let Some(file) = path.strip_suffix(ENTRY_EXTENSION).and_then(|rest| rest.strip_suffix('.')) {

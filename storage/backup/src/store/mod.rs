@@ -1,5 +1,6 @@
 //! Where a set lies: a directory, or a prefix of an object store. Files go up and down in parts; memory does not grow with them.
 
+mod abandoned;
 mod archive;
 #[cfg(feature = "s3")]
 mod azure;
@@ -15,6 +16,7 @@ mod s3;
 mod tests;
 mod verification;
 
+pub use abandoned::Abandoned;
 pub use listing::CONTINUOUS_FILES_MAX;
 pub use verification::LocalCopy;
 
@@ -96,6 +98,7 @@ pub struct Store {
     /// Keeps `directory` while it holds the contents of an archive.
     unpacked: Option<Arc<tempfile::TempDir>>,
     cache: Arc<parking_lot::Mutex<listing::Cache>>,
+    lists: Arc<parking_lot::Mutex<abandoned::ListCache>>,
 }
 
 impl Store {
@@ -133,7 +136,7 @@ impl Store {
     }
 
     fn new(objects: Arc<dyn ObjectStore>, prefix: Location, place: String) -> Store {
-        Store { objects, prefix, place, directory: None, unpacked: None, cache: Arc::default() }
+        Store { objects, prefix, place, directory: None, unpacked: None, cache: Arc::default(), lists: Arc::default() }
     }
 
     #[cfg(not(feature = "s3"))]

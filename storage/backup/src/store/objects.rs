@@ -2,7 +2,8 @@
 
 use super::{Store, StoreError};
 use bytes::Bytes;
-use object_store::ObjectStoreExt;
+use futures::{StreamExt, TryStreamExt};
+use object_store::{ObjectMeta, ObjectStoreExt};
 
 impl Store {
     /// Names and sizes of the objects directly in a folder; in the set's own folder if `folder` is `None`.
@@ -14,6 +15,34 @@ impl Store {
         let listed = self.objects.list_with_delimiter(Some(&location)).await;
         let objects = listed.map_err(self.failed("list", folder.unwrap_or("files")))?.objects;
         Ok(objects.iter().filter_map(|object| Some((object.location.filename()?.to_owned(), object.size))).collect())
+    }
+
+    /// Names and sizes of at most `count_max` objects of a folder whose names sort after `start`, in any order.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub async fn list_from(&self, folder: &str, start: &str, count_max: usize) -> Result<Vec<(String, u64)>, StoreError> {
+        let objects = self.objects_from(folder, start, count_max).await?;
+        Ok(objects.iter().filter_map(|object| Some((object.location.filename()?.to_owned(), object.size))).collect())
+    }
+
+    pub(super) async fn objects_from(&self, folder: &str, start: &str, count_max: usize) -> Result<Vec<ObjectMeta>, StoreError> {
+        let (prefix, offset) = (self.location(folder), self.location(&format!("{folder}/{start}")));
+        let listed = if start.is_empty() {
+            self.objects.list(Some(&prefix))
+        } else {
+            self.objects.list_with_offset(Some(&prefix), &offset)
+        };
+        listed.take(count_max).try_collect::<Vec<_>>().await.map_err(self.failed("list", folder))
+    }
+
+    /// Reads an object with one request. `None` if it is missing or too large.
+    pub(crate) async fn read_if_present(&self, name: &str, bytes_max: u64) -> Result<Option<Bytes>, StoreError> {
+        match self.objects.get(&self.location(name)).await {
+            Ok(found) if found.meta.size <= bytes_max => found.bytes().await.map(Some).map_err(self.failed("read", name)),
+            Ok(_) | Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error) => Err(self.failed("read", name)(error)),
+        }
     }
 
     /// Writes an object. It is there whole or not at all.

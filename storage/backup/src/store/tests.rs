@@ -78,6 +78,7 @@ mod timed {
             directory: None,
             unpacked: None,
             cache: Arc::default(),
+            lists: Arc::default(),
         };
         let begun = Instant::now();
         assert_eq!(store.set().await.unwrap().bad.len(), ENTRIES as usize);
