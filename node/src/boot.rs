@@ -373,6 +373,7 @@ impl Node {
         // A state that has diverged from the others must not be saved.
         if let Some(saving) = self.saving.upgrade().filter(|_| !self.digests.came_apart()) {
             saving.flush().await;
+            saving.release_location().await;
         }
         self.stop_peers.cancel();
         self.replica.shutdown().await;

@@ -124,6 +124,9 @@ fn data(config: &Config, disk: &dyn Disk, runs: bool) -> Finding {
         Some(what) => Finding::warning("data", format!("{place} will be lost {what}"), "put it on a persistent volume or disk"),
         None => Finding::good("data", says),
     };
+    if let Ok(Some(marker)) = node_core::fencing::Marker::read(&config.node.data) {
+        return Finding::wrong("data", marker.reason, "let the machine rejoin the live cluster, or undo the fence");
+    }
     if runs {
         return good(format!("a running node is using {place}"));
     }

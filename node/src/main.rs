@@ -2,6 +2,7 @@
 
 mod branch_command;
 mod kit_command;
+mod unfence_command;
 
 use clap::{Parser, Subcommand};
 use kit_command::{Lifecycle, add_read_nodes, make_kit, renew_kit};
@@ -158,6 +159,8 @@ enum Subcommands {
     },
     /// Fence a stopped node of an old primary and export its last audit records; `holdfast cluster standby failback` runs this
     ExportBranch(branch_command::ExportBranch),
+    /// Undo a wrong fence: revoke the epoch that superseded this cluster. Stop the other cluster first
+    Unfence(unfence_command::Unfence),
     /// Restore a lost cluster from its snapshots, starting with this node, whose data directory must be empty
     #[command(after_help = kit_command::RESTORE_STEPS)]
     Restore {
@@ -241,6 +244,7 @@ fn main() -> ExitCode {
         Subcommands::Server { config, set, check } => server(&config, &set, check),
         Subcommands::Dev(options) => dev(options),
         Subcommands::ExportBranch(export) => export.run(),
+        Subcommands::Unfence(unfence) => unfence.run(),
         Subcommands::Kit { out, renew: true, ids, names, lifecycle, .. } => renew_kit(&out, &ids, &names, lifecycle.auto_renew),
         Subcommands::Kit { out, lifecycle: Lifecycle { replace_ca: Some(step), .. }, .. } => kit_command::replace_ca(&out, step),
         Subcommands::Kit { out, read_nodes: true, names, .. } => add_read_nodes(&out, &names),
@@ -356,7 +360,9 @@ fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
     ended.map_err(|error| match error {
         ServerError::Boot(_) => not_started(&error.to_string(), &config),
         ServerError::Stopped(_) => failed(error),
-        ServerError::NeedsNewProcess => failed(format!("{error}, and the program cannot be run again: {}", run_again())),
+        ServerError::NeedsNewProcess | ServerError::FenceChanged => {
+            failed(format!("{error}, and the program cannot be run again: {}", run_again()))
+        }
     })
 }
 

@@ -7,11 +7,13 @@ use crate::boot::Node;
 use crate::disk_full::{self, DiskSpace};
 use crate::read_node::ReadNode;
 use crate::serve;
+use futures::FutureExt;
 use futures::future::join_all;
 use node_core::ambient::{Ambient, BootError};
 use node_core::certificates::Certificates;
 use node_core::config::Config;
 use node_core::failover::Restart;
+use node_core::fencing::{Marker, wait_until_unfenced};
 use node_core::network;
 use node_core::seal::unsealing::{Hindrance, by_key_file};
 use node_core::seal::{SealDesk, Unsealed};
@@ -43,6 +45,9 @@ pub enum ServerError {
     /// Its disk has space again, but only a new process can open the databases.
     #[error("a database did not close after the disk was full")]
     NeedsNewProcess,
+    /// It goes on as a new process, so that a fenced node holds neither keys nor its data directory.
+    #[error("the node was fenced or unfenced")]
+    FenceChanged,
 }
 
 fn failed(doing: &str, cause: impl std::fmt::Display) -> BootError {
@@ -61,11 +66,41 @@ pub async fn serve(
 ) -> Result<(), ServerError> {
     let read_node = ReadNode::prepare(&mut config, &ambient)?;
     warn_of_memory();
-    let ended = serve_phases((config, ambient), read_node.as_ref(), stop, say).await;
+    let (data, mut stop) = (config.node.data.clone(), std::pin::pin!(stop.fuse()));
+    // A read node has no data to keep, and exits.
+    let marker = || Marker::read(&data).ok().flatten().filter(|_| read_node.is_none());
+    if let Some(marker) = marker() {
+        return serve_fenced((&config, &ambient), marker.reason, stop, say).await;
+    }
+    let ended = serve_phases((config, ambient), read_node.as_ref(), &mut stop, say).await;
+    if ended.is_err() && marker().is_some() {
+        return stop.now_or_never().ok_or(ServerError::FenceChanged);
+    }
     if let Some(read_node) = read_node {
         read_node.leave().await;
     }
     ended
+}
+
+/// Refuses all requests with `reason`, until the fence is undone.
+async fn serve_fenced(
+    (config, ambient): (&Config, &Ambient),
+    reason: String,
+    stop: impl Future<Output = ()>,
+    say: impl Fn(&str),
+) -> Result<(), ServerError> {
+    let listener = listen_for_clients(config)?;
+    let (desk, _) = open_seal(config, ambient)?;
+    let health = HealthPort::open(config, &desk).await?;
+    tracing::error!("{reason}");
+    say(&reason);
+    health.board.set_fenced(reason);
+    let port = SealedPort::open(config, &listener, desk, health.board.without_node())?;
+    tokio::select! {
+        () = stop => port.close().await,
+        () = wait_until_unfenced(config, ambient) => return Err(ServerError::FenceChanged),
+    }
+    Ok(())
 }
 
 async fn serve_phases(
@@ -337,9 +372,14 @@ impl SealedPort {
         let tls = certificates.client();
         let stop = CancellationToken::new();
         let (watched, clock) = (board.clone(), desk.clock());
-        let routes = tonic::service::Routes::new(SealServer::new(SealService { desk: desk.clone(), door: None }));
+        let routes = match board.fenced() {
+            Some(_) => tonic::service::Routes::default(),
+            None => tonic::service::Routes::new(SealServer::new(SealService { desk: desk.clone(), door: None })),
+        };
         let routes = routes.into_axum_router().fallback(move || {
-            let words = if watched.is_paused() {
+            let words = if let Some(reason) = watched.fenced() {
+                reason
+            } else if watched.is_paused() {
                 port::PAUSED
             } else if desk.is_uninitialized() {
                 "this node has no keys yet: run holdfast operator init for a new cluster, or holdfast operator adopt to join an \

@@ -95,11 +95,14 @@ async fn fail_over(
 
     voters.iter_mut().try_for_each(|node| node.start())?;
     for node in voters.iter_mut() {
-        node.is_meant_to_run = false;
-        node.ended_within(READY).await?;
-        if !node.log_of_this_life().contains("superseded") {
-            return Err(Trouble::unusable(format!("node {} was not fenced", node.place.id), node.last_words(3)));
+        let began = std::time::Instant::now();
+        while !node.log_of_this_life().contains("this node is fenced") {
+            if began.elapsed() > READY {
+                return Err(Trouble::unusable(format!("node {} was not fenced", node.place.id), node.last_words(3)));
+            }
+            sleep(Duration::from_millis(100)).await;
         }
+        node.kill().await?;
     }
     Ok(format!("promoted at record {record}; {evidence}"))
 }

@@ -13,7 +13,7 @@ use node_core::engine::proposer::Submission;
 use node_core::engine::rules::RuleChecker;
 use node_core::engine::{Conduit, Engine, Published};
 use node_core::failover::{Promoter, failover_service};
-use node_core::fencing::{Announcer, Fence, timelines_service};
+use node_core::fencing::{Announcer, Fence, revoked_epochs, timelines_service};
 use node_core::gate::Gate;
 use node_core::members::AdmittedPeers;
 use node_core::members::greetings::{Greetings, greetings_service};
@@ -101,7 +101,8 @@ pub(super) fn open_door(
         index: opened.index.index().clone(),
         backup: backups.tracker.clone(),
     });
-    let (place, files) = (Arc::new(Place::new(config.backup.to.clone())), (ambient.disk.clone(), config.node.data.clone()));
+    let (place, files) =
+        (Arc::new(Place::of_node(config, ambient.clock.clone())), (ambient.disk.clone(), config.node.data.clone()));
     let archive = Archive::new(engine.clone(), place, files, local.identity_key.duplicate(), config.journal.clone());
     Arc::new(ServiceContext {
         archive: Arc::new(archive),
@@ -163,12 +164,15 @@ pub(super) async fn start_fencing(
         gate: door.gate.clone(),
         disk: ambient.disk.clone(),
         data: config.node.data.clone(),
+        revoked: revoked_epochs(&config.node.data),
     };
-    if let Err(reason) = fence.check_at_startup().await {
-        replica.shutdown().await;
-        return Err(failed("this node is superseded")(reason));
+    match fence.start().await {
+        Ok(watching) => drop(tasks.spawn(watching)),
+        Err(reason) => {
+            replica.shutdown().await;
+            return Err(failed("this node is superseded")(reason));
+        }
     }
-    tasks.spawn(fence.watch());
     Ok(())
 }
 

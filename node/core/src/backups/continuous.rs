@@ -3,6 +3,7 @@
 //! They are not recorded in the journal, so an idle cluster stays idle. Snapshots never build on them: the next one covers the same
 //! records, and they are then deleted (`verification`). Two nodes may write at once, because both copy the same committed log.
 
+use super::divergence::snapshot_revision;
 use super::increment::NoIncrement;
 use super::saving::after;
 use super::{BackupError, Made, Saving, failed};
@@ -32,6 +33,7 @@ const AWAITED_RETRY: Duration = Duration::from_millis(100);
 pub(super) struct Tail {
     /// When the journal last recorded a snapshot. A newer one becomes the base.
     recorded: Option<Stamp>,
+    listed: Instant,
     base: Entry,
     files: Vec<Entry>,
 }
@@ -122,16 +124,16 @@ impl Saving {
 
     async fn extend(&self, tail: Option<Tail>, awaited: Stamp) -> Result<Tail, NoIncrement> {
         let recorded = self.engine.view().state.recovery().saved().map(|saved| saved.at);
-        let mut tail = match tail.filter(|tail| tail.recorded == recorded) {
+        let mut tail = match tail.filter(|tail| tail.recorded == recorded && !self.place.was_claimed_since(tail.listed)) {
             Some(tail) => tail,
             None => self.load_tail(recorded).await?,
         };
         if !self.is_due(tail.head(), awaited) {
             return Ok(tail);
         }
-        let store = self.store().await?;
+        let store = self.writable().await?;
         // A directory whose volume was unmounted still takes files.
-        if !store.contains(tail.head()).await.map_err(BackupError::from)? {
+        if self.place.was_claimed_since(tail.listed) || !store.contains(tail.head()).await.map_err(BackupError::from)? {
             tail = self.load_tail(recorded).await?;
             if !self.is_due(tail.head(), awaited) {
                 return Ok(tail);
@@ -173,7 +175,11 @@ impl Saving {
     }
 
     async fn load_tail(&self, recorded: Option<Stamp>) -> Result<Tail, NoIncrement> {
-        let set = self.store().await?.whole_set().await.map_err(BackupError::from)?;
+        let store = self.writable().await?;
+        let (listed, cluster, epoch) =
+            (Instant::now(), hex::encode(&self.engine.sealing.cluster()), self.engine.view().state.epoch());
+        let from = snapshot_revision(&self.of_this_epoch(&self.own_set().await?));
+        let set = store.set_from(&cluster, epoch, from).await.map_err(BackupError::from)?;
         let set = self.of_this_epoch(&self.own(set)).usable();
         let snapshots = set.filtered(|entry| !entry.is_continuous).usable_plan(Wanted::Newest).map_err(NoIncrement::NeedsFull)?;
         let base = snapshots.last().clone();
@@ -181,6 +187,6 @@ impl Saving {
         let mut following = set.filtered(|entry| entry.is_continuous);
         following.entries.insert(0, Entry { kind: EntryKind::Full, ..base.clone() });
         let files = following.usable_plan(Wanted::Newest).map_err(NoIncrement::NeedsFull)?.increments;
-        Ok(Tail { recorded, base, files })
+        Ok(Tail { recorded, listed, base, files })
     }
 }

@@ -7,11 +7,15 @@
 //! (`verification`). The rest of the cluster learns the results from the [`BackupTracker`].
 
 mod continuous;
+mod divergence;
 mod increment;
 mod making;
+mod ownership;
 mod place;
+mod renewal;
 mod root_keys;
 mod saving;
+mod takeover;
 mod verification;
 
 pub use crate::engine::backup_tracker::{BackupProgress, BackupTracker, backup_service};
@@ -20,6 +24,7 @@ pub use making::{Backups, Made};
 pub use place::Place;
 pub use root_keys::RootKeysInUse;
 pub use saving::{AuditBackup, Saving, TO_CALLER, saved};
+pub use takeover::Takeover;
 
 /// Why there is no snapshot.
 #[derive(Debug, thiserror::Error)]
@@ -39,6 +44,12 @@ pub enum BackupError {
     /// This cluster may not write backups.
     #[error(transparent)]
     NotLive(#[from] crate::engine::NotLive),
+    /// The location is not this cluster's.
+    #[error("{0}")]
+    NotOwner(String),
+    /// This node cannot tell now whose the location is.
+    #[error("{0}")]
+    OwnerUnknown(String),
     /// Nobody said where.
     #[error("no backup location is configured: set backup.to, or save to a directory (holdfast snapshot save --to DIR)")]
     NoPlace,

@@ -1,10 +1,15 @@
 //! The backup store of this node.
 
-use super::BackupError;
+use super::ownership::Claim;
+use super::{BackupError, Takeover};
+use crate::clock::Clock;
+use crate::config::Config;
+use node_domain::State;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use storage_backup::Store;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify, watch};
+use tokio::time::Instant;
 
 /// How long a place may take to answer. A directory whose file server is away says nothing at all, for as long as that is away.
 const ANSWER: Duration = Duration::from_secs(10);
@@ -18,12 +23,53 @@ pub struct Place {
     store: OnceLock<Store>,
     /// Whoever asks the place holds it until there is an answer: a place that hangs takes one thread, however often somebody asks.
     turn: Arc<Mutex<()>>,
+    pub(super) claim: Mutex<Claim>,
+    /// When this node last claimed the location.
+    pub(super) claimed: watch::Sender<Option<Instant>>,
+    /// Has fencing read the succession records again.
+    pub(crate) timelines_changed: Notify,
+    takeover: Option<(u32, Takeover)>,
+    /// Dates the owner object.
+    pub(super) clock: Option<Arc<dyn Clock>>,
 }
 
 impl Place {
     pub fn new(setting: Option<String>) -> Place {
         let shown = setting.as_deref().map(storage_backup::without_credentials);
-        Place { setting, shown, store: OnceLock::new(), turn: Arc::default() }
+        Place {
+            setting,
+            shown,
+            store: OnceLock::new(),
+            turn: Arc::default(),
+            claim: Mutex::default(),
+            claimed: watch::Sender::new(None),
+            timelines_changed: Notify::new(),
+            takeover: None,
+            clock: None,
+        }
+    }
+
+    /// The location that this node writes to while it leads.
+    pub fn of_node(config: &Config, clock: Arc<dyn Clock>) -> Place {
+        Place { takeover: Takeover::read(&config.node.data), clock: Some(clock), ..Place::new(config.backup.to.clone()) }
+    }
+
+    pub(super) fn takeover(&self, epoch: u32) -> Option<&Takeover> {
+        self.takeover.as_ref().filter(|noted| noted.0 == epoch).map(|noted| &noted.1)
+    }
+
+    /// Whether this timeline began with an explicit takeover. A promotion is one.
+    pub(crate) fn is_taken_over(&self, state: &State) -> bool {
+        self.takeover(state.epoch()) == Some(&Takeover::Explicit) || state.recovery().failback_into(state.epoch()).is_some()
+    }
+
+    pub(crate) fn was_claimed(&self) -> bool {
+        self.claimed.borrow().is_some()
+    }
+
+    /// Whether a listing from that time may show another writer's files.
+    pub(crate) fn was_claimed_since(&self, listed: Instant) -> bool {
+        *self.claimed.borrow() > Some(listed)
     }
 
     /// As the setting has it, but without credentials.

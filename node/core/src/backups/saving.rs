@@ -12,8 +12,9 @@ use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::Revision;
 use node_domain::recovery::{RecoveryUpkeep, SavedSnapshot};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
-use storage_backup::{BackupSet, Entry, EntryKind, Keep, Restorable, Store, Wanted};
+use storage_backup::{BackupSet, Entry, EntryKind, Keep, Restorable, Store, StoreError, Wanted};
 use storage_crypto::hex;
 use tokio::sync::Mutex;
 
@@ -29,22 +30,30 @@ pub trait AuditBackup: Send + Sync {
 
     /// The same without listing the store again, for the leader, which knows what it has copied.
     fn copy_new(&self, through: u64) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Number and chain hash of this epoch's newest copied record, if it can be read.
+    fn newest_copied<'a>(&'a self, store: &'a Store) -> BoxFuture<'a, Option<(u64, String)>>;
+
+    /// The paths of this epoch's files that have a record after `revision`.
+    fn paths_after<'a>(&'a self, store: &'a Store, revision: u64) -> BoxFuture<'a, Result<Vec<String>, StoreError>>;
 }
 
 /// Saves and deletes snapshots of this node's store, one thing at a time.
 pub struct Saving {
     pub backups: Arc<Backups>,
     pub engine: Arc<Engine>,
-    place: Arc<Place>,
+    pub(super) place: Arc<Place>,
     pub(super) audit: Arc<dyn AuditBackup>,
     turn: Mutex<()>,
     /// It has its own lock, so that a long snapshot does not hold up the continuous backup.
     pub(super) tail: Mutex<Option<Tail>>,
+    /// The regular check lists the continuous backup from this record on.
+    pub(super) listed_from: AtomicU64,
 }
 
 impl Saving {
     pub fn new(backups: Arc<Backups>, engine: Arc<Engine>, place: Arc<Place>, audit: Arc<dyn AuditBackup>) -> Saving {
-        Saving { backups, engine, place, audit, turn: Mutex::new(()), tail: Mutex::new(None) }
+        Saving { backups, engine, place, audit, turn: Mutex::new(()), tail: Mutex::new(None), listed_from: AtomicU64::new(0) }
     }
 
     /// Where snapshots of this node go, as the setting has it.
@@ -61,11 +70,15 @@ impl Saving {
         self.place.store().await
     }
 
+    pub(super) async fn writable(&self) -> Result<Store, BackupError> {
+        self.place.writable(&self.engine, &*self.audit).await
+    }
+
     /// Makes a snapshot and puts it into the store: the increment after the newest there where that can be and is wanted.
     pub async fn save(&self, incremental: bool) -> Result<(SavedSnapshot, Entry), BackupError> {
         self.engine.check_live()?;
         let _turn = self.turn.lock().await;
-        let store = self.store().await?;
+        let store = self.writable().await?;
         let recorded = self.engine.view().state.recovery().full().map(|full| full.snapshot.clone());
         let set = self.own(store.set().await?);
         if let Some(recorded) = recorded.filter(|recorded| recorded.to == store.place()) {
@@ -114,7 +127,7 @@ impl Saving {
 
     /// Puts what was made where it should lie, and tells the journal.
     async fn keep(&self, store: &Store, made: &Made) -> Result<SavedSnapshot, BackupError> {
-        self.engine.check_live()?;
+        self.writable().await?;
         store.put(&made.path, &made.entry, made.signed.clone(), |_| ()).await?;
         let saved = saved(made, store.place());
         self.tell(RecoveryUpkeep::Saved(saved.clone())).await?;
@@ -176,7 +189,7 @@ impl Saving {
         // Until the continuous backup has moved onto the newest snapshot, it may need the one before.
         self.flush().await;
         let _turn = self.turn.lock().await;
-        let store = self.store().await?;
+        let store = if dry_run { self.store().await? } else { self.writable().await? };
         let epoch = self.engine.view().state.epoch();
         // Snapshots of a later epoch must not count as the ones to keep.
         let mut set = self.own(store.whole_set().await?).filtered(|entry| entry.epoch <= epoch);

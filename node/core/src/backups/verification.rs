@@ -1,11 +1,14 @@
 //! The leader checks what the backup location restores, has lost files replaced by a full snapshot, and deletes merged ones.
 
+use super::divergence::{has_foreign_file, snapshot_revision};
 use super::{BackupError, Saving};
 use crate::concern::Concern;
 use crate::engine::backup_tracker::CHECK_EVERY;
 use node_domain::guard::{AlertKind, Severity};
+use node_domain::recovery::FOUNDING_EPOCH;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use storage_backup::{BackupSet, Entry, Restorable, Wanted};
 use storage_crypto::hex;
@@ -20,6 +23,8 @@ const TICK: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(100);
 /// A merged file stays for so many upload periods, because a restore or a copy may just have listed it.
 const GRACE_PERIODS: u32 = 10;
+/// One request lists so many snapshots with their manifests. More of them are checked less often, so that the cost stays the same.
+const SNAPSHOTS_PER_PAGE: usize = 500;
 
 /// One check of the location.
 pub(super) struct Verified {
@@ -28,6 +33,8 @@ pub(super) struct Verified {
     pub(super) restorable: Restorable,
     /// Records that were saved there can no longer be restored.
     pub(super) has_lost: bool,
+    /// The requests that listing the snapshots took.
+    pages: u32,
 }
 
 impl Verified {
@@ -57,14 +64,16 @@ impl Saving {
             if root.is_none() || !(is_requested || is_new || Instant::now() >= due) {
                 continue;
             }
+            let mut period = CHECK_EVERY;
             if let Some(verified) = self.verify_and_publish().await {
+                period *= verified.pages;
                 if verified.has_lost && !had_lost {
                     self.report_loss(&verified.restorable).await;
                 }
                 had_lost = verified.has_lost;
-                merged_since = self.delete_merged(verified.merged(), &merged_since).await;
+                merged_since = self.delete_merged(&verified, &merged_since).await;
             }
-            due = Instant::now() + if tracker.progress().check_error.is_some() { RETRY } else { CHECK_EVERY };
+            due = Instant::now() + if tracker.progress().check_error.is_some() { RETRY } else { period };
             tokio::time::sleep(PAUSE).await;
         }
     }
@@ -119,24 +128,36 @@ impl Saving {
     /// Lists the location, and reads the files that a restore would use unless this node has already done so.
     pub(super) async fn verify(&self) -> Result<Verified, BackupError> {
         let verified = self.verify_once().await?;
+        if self.engine.backup.replica.leads() && has_foreign_file(&self.engine, &verified.set).await {
+            // A new claim sets it aside.
+            self.place.claim.lock().await.is_checked = false;
+            return self.verify_once().await;
+        }
         // A listing is not atomic: files that are written or pruned meanwhile can look like a gap.
         if verified.has_lost { self.verify_once().await } else { Ok(verified) }
     }
 
     async fn verify_once(&self) -> Result<Verified, BackupError> {
-        let store = self.store().await?;
+        let store = self.writable().await?;
         let view = self.engine.view();
         let recorded = view.state.recovery().saved().filter(|saved| saved.snapshot.to == store.place());
         let saved = recorded.map_or(0, |saved| saved.snapshot.revision.0).max(self.engine.backup.progress().saved_revision);
         let (cluster, epoch, revision) = (hex::encode(view.state.cluster()), view.state.epoch(), view.state.revision().0);
         drop(view);
-        let all = self.own(store.whole_set().await?);
+        let listed = store.set_from(&cluster, epoch, self.listed_from.load(Ordering::Relaxed)).await?;
+        let pages = 1 + (listed.entries.iter().filter(|entry| !entry.is_continuous).count() / SNAPSHOTS_PER_PAGE) as u32;
+        let all = self.own(listed);
         let mut set = self.of_this_epoch(&all);
         store.verify_newest(&mut set).await?;
         let mut restorable = set.restorable().knowing(revision);
         let saved = set.entries.iter().map(|entry| entry.revision).fold(saved, u64::max);
         let has_lost = restorable.revision < saved;
-        let followed = all.follow(&store.successions(&cluster, 0).await?, None);
+        let successions = store.successions(&cluster, 0).await?;
+        let newest = successions.iter().find(|record| !record.is_revoked).map_or(FOUNDING_EPOCH, |record| record.epoch);
+        if newest != epoch {
+            self.place.timelines_changed.notify_one();
+        }
+        let followed = all.follow(&successions, None);
         let problem = match followed.map(|followed| followed.entries.last().map(|entry| entry.epoch)) {
             _ if has_lost => Some(format!("the files up to record {saved} were saved, but are missing")),
             Ok(Some(other)) if other != epoch => {
@@ -146,7 +167,7 @@ impl Saving {
             Err(ambiguous) => Some(ambiguous.to_string()),
         };
         restorable.problem = restorable.problem.or(problem);
-        Ok(Verified { set, restorable, has_lost })
+        Ok(Verified { set, restorable, pages, has_lost })
     }
 
     async fn report_loss(&self, restorable: &Restorable) {
@@ -159,10 +180,14 @@ impl Saving {
     }
 
     /// Deletes the files whose grace period is over. Returns since when each file is known to be merged.
-    async fn delete_merged(&self, merged: Vec<Entry>, known: &BTreeMap<String, Instant>) -> BTreeMap<String, Instant> {
+    async fn delete_merged(&self, verified: &Verified, known: &BTreeMap<String, Instant>) -> BTreeMap<String, Instant> {
+        let merged = verified.merged();
         let grace = self.engine.backup.config.continuous_every().map_or(CHECK_EVERY, |every| every.saturating_mul(GRACE_PERIODS));
         let since = |entry: &Entry| known.get(&entry.file).copied().unwrap_or_else(Instant::now);
         let expired: Vec<&Entry> = merged.iter().rev().filter(|entry| since(entry).elapsed() >= grace).collect();
+        // Expired files get one attempt. Those that stay are not listed again once a snapshot follows them.
+        let waiting = merged.iter().filter(|entry| !expired.contains(entry)).map(|entry| entry.revision);
+        self.listed_from.store(waiting.fold(snapshot_revision(&verified.set), u64::min), Ordering::Relaxed);
         for entry in expired {
             // With credentials that cannot delete, the files stay.
             if let Err(error) = self.delete(entry).await {

@@ -60,6 +60,15 @@ pub struct BackupProgress {
     /// The leader did not answer this node's last request, so the other fields may be out of date.
     #[serde(skip)]
     pub is_unconfirmed: bool,
+    /// The time in the owner object that the leader wrote last.
+    pub(crate) renewed_us: Option<u64>,
+    /// Why this cluster must not write to the location.
+    pub(crate) refusal: Option<String>,
+    /// Why the leader does not renew the owner object, although it saves backups.
+    pub owner_warning: Option<String>,
+    /// Why this node itself does not reach the leader's backup.
+    #[serde(skip)]
+    pub location_warning: Option<String>,
 }
 
 impl BackupProgress {
@@ -67,7 +76,7 @@ impl BackupProgress {
     pub fn failure(&self) -> Option<String> {
         let age = proto_time::duration::approximate(self.unsaved_ms);
         let late = (self.unsaved_ms > UNSAVED_MS_MAX).then(|| format!("changes of the last {age} are not saved"));
-        match (late, self.upload_error.as_ref().or(self.check_error.as_ref())) {
+        match (late, self.refusal.as_ref().or(self.upload_error.as_ref()).or(self.check_error.as_ref())) {
             (Some(late), Some(why)) => Some(format!("{late}: {why}")),
             (None, Some(why)) => Some(format!("the backup location cannot be used: {why}")),
             (late, None) => late,
@@ -96,6 +105,7 @@ pub struct BackupTracker {
     pub(crate) awaited_us: AtomicU64,
     pub(crate) upload_now: Notify,
     pub(crate) check_now: Notify,
+    pub(crate) location_warning: Mutex<Option<String>>,
     /// When health requests have their whole burst of checks again.
     health_burst_at: Mutex<Instant>,
     /// Requests to the schedule: a full snapshot, or any snapshot, that is recorded after this time.
@@ -114,6 +124,7 @@ impl BackupTracker {
             awaited_us: AtomicU64::new(0),
             upload_now: Notify::new(),
             check_now: Notify::new(),
+            location_warning: Mutex::new(None),
             health_burst_at: Mutex::new(Instant::now()),
             full_needed_after: Mutex::new(None),
             snapshot_needed_after: Mutex::new(None),
@@ -123,6 +134,7 @@ impl BackupTracker {
     pub fn progress(&self) -> BackupProgress {
         let mut progress = self.progress.borrow().clone();
         progress.is_unconfirmed &= self.follows();
+        progress.location_warning = self.location_warning.lock().clone().filter(|_| self.follows());
         progress
     }
 

@@ -51,6 +51,8 @@ fn succession(published: &Published, sealing: &Sealing) -> Option<Succession> {
         supersedes: fork.supersedes.clone(),
         promoted: promoted.copied().filter(|node| !view.state.members().has_left(*node)).collect(),
         signer: sealing.signer().public().to_string(),
+        is_takeover: false,
+        is_revoked: false,
     })
 }
 

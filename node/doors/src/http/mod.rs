@@ -49,6 +49,10 @@ pub fn running(inside: Inside, board: Board, door: Arc<ServiceContext>, others: 
 
 /// What a node answers that is not unsealed, with what other doors add.
 pub fn sealed(inside: Inside, board: Board, others: Router) -> Plain {
+    if let Some(reason) = board.fenced().map(str::to_owned) {
+        let refuse = move || std::future::ready(problem(&Status::unavailable(reason.clone())));
+        return Plain::new(port::routes(board).fallback(refuse), None);
+    }
     let routes = port::routes(board).merge(rest::sealed(inside)).merge(others).fallback(async || {
         problem(&Status::unavailable(
             "this node is sealed: run holdfast operator unseal (holdfast operator status shows details)",

@@ -223,11 +223,13 @@ fn json(entry: &Entry) -> Bytes {
 
 fn refused(error: BackupError) -> Refused {
     match error {
-        BackupError::NoPlace | BackupError::Store(StoreError::Unmounted(_) | StoreError::BuiltWithoutS3) => {
+        BackupError::NoPlace
+        | BackupError::NotOwner(_)
+        | BackupError::Store(StoreError::Unmounted(_) | StoreError::BuiltWithoutS3) => {
             Refused::failed_precondition(error.to_string())
         }
         BackupError::NotLive(not_live) => not_live.into(),
-        BackupError::Store(_) | BackupError::Silent(_) => Refused::Later(error.to_string()),
+        BackupError::Store(_) | BackupError::Silent(_) | BackupError::OwnerUnknown(_) => Refused::Later(error.to_string()),
         BackupError::Make(_) | BackupError::Journal(_) => Refused::fault("save a snapshot", &error),
     }
 }

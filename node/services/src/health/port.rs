@@ -20,8 +20,8 @@ use node_core::strangers::places::{Place, Places};
 use node_core::strangers::{HEALTH_CONNECTIONS_MAX, places};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
@@ -33,13 +33,14 @@ pub const PAUSED: &str = "this node is paused because its disk is full; it resum
 pub struct Board {
     running: Arc<ArcSwapOption<Health>>,
     paused: Arc<AtomicBool>,
+    fenced: Arc<OnceLock<String>>,
     desk: Arc<SealDesk>,
     zone: Arc<str>,
 }
 
 impl Board {
     pub fn new(desk: Arc<SealDesk>, zone: &str) -> Board {
-        Board { running: Arc::default(), paused: Arc::default(), desk, zone: zone.into() }
+        Board { running: Arc::default(), paused: Arc::default(), fenced: Arc::default(), desk, zone: zone.into() }
     }
 
     /// A board that shows the same pauses, and never a running node.
@@ -58,6 +59,16 @@ impl Board {
         self.paused.load(Ordering::Relaxed)
     }
 
+    /// Shows the node as fenced for the rest of this process.
+    pub fn set_fenced(&self, reason: String) {
+        self.fenced.get_or_init(|| reason);
+    }
+
+    /// Why the node is fenced, if it is.
+    pub fn fenced(&self) -> Option<&str> {
+        self.fenced.get().map(String::as_str)
+    }
+
     /// The node that runs from now on, or none.
     pub fn set(&self, running: Option<Arc<Health>>) {
         self.running.store(running);
@@ -70,6 +81,9 @@ impl Board {
         }
         let status = self.desk.status();
         let sealed = Report::sealed(status.node_id, &self.zone, &status.phase).for_strangers();
+        if let Some(reason) = self.fenced() {
+            return Report { role: "fenced", indicators: vec![indicators::fail("timeline", reason)], ..sealed };
+        }
         if self.is_paused() {
             return Report { role: "paused", indicators: vec![indicators::fail("storage", PAUSED)], ..sealed };
         }

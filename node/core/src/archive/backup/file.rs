@@ -9,9 +9,12 @@ use storage_crypto::key::Key;
 
 pub(crate) use storage_backup::audit::{CopyFile, copy_key};
 
-/// The files of one cluster, sorted.
+/// The files of one cluster, sorted, without those of an abandoned history.
 pub(crate) async fn list(store: &Store, cluster: &ClusterId) -> Result<Vec<CopyFile>, StoreError> {
-    list_of(store, cluster, None).await
+    let mut files = list_of(store, cluster, None).await?;
+    let abandoned = store.abandoned().await?;
+    files.retain(|file| !abandoned.contains(&file.path(cluster)));
+    Ok(files)
 }
 
 /// The same for the branch of a node.

@@ -9,6 +9,7 @@ mod branch;
 mod coverage;
 mod file;
 mod reattach;
+mod recent;
 mod unrestored;
 mod upload;
 
@@ -30,7 +31,7 @@ pub(crate) const RESTORED_FROM: &str = "restored-from";
 #[derive(Default)]
 pub(super) struct Backup {
     /// The files in `backup.to`. Holding the lock is the permission to upload.
-    uploaded: tokio::sync::Mutex<Option<Listing<CopyFile>>>,
+    uploaded: tokio::sync::Mutex<Option<recent::RecentFiles>>,
     /// The files in all locations that records can be read from.
     readable: Mutex<Option<Listing<(Store, CopyFile)>>>,
     status: Mutex<BackupStatus>,

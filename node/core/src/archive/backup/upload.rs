@@ -1,8 +1,8 @@
 //! Copies new records to the backup store.
 
-use super::Listing;
 use super::coverage::{FILE_RECORDS, Lineage, Upload};
-use super::file::list;
+use super::file::CopyFile;
+use super::recent::{RecentFiles, paths_after};
 use crate::archive::Archive;
 use crate::backups::AuditBackup;
 use futures::future::BoxFuture;
@@ -11,6 +11,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::journal::{Block, Journal, JournalError};
+use storage_backup::{Store, StoreError};
+use storage_crypto::hex;
 use tokio::time::Instant;
 
 /// Most bytes of new records in one file.
@@ -52,6 +54,21 @@ pub async fn keep_copying(archive: Arc<Archive>, replica: Replica) {
 
 /// A snapshot waits for this, because history is reattached from the snapshot's record backwards.
 impl AuditBackup for Archive {
+    fn newest_copied<'a>(&'a self, store: &'a Store) -> BoxFuture<'a, Option<(u64, String)>> {
+        Box::pin(async move {
+            let view = self.engine.view();
+            let epoch = view.state.epoch();
+            let recent = RecentFiles::list(store, view.state.cluster(), epoch, view.state.revision().0).await.ok()?;
+            let newest = recent.files.into_iter().filter(|file| file.epoch == epoch).max_by_key(|file| file.last)?;
+            Some((newest.last, hex::encode(&self.read_copy(store, newest).await.ok()?.chain_after)))
+        })
+    }
+
+    fn paths_after<'a>(&'a self, store: &'a Store, revision: u64) -> BoxFuture<'a, Result<Vec<String>, StoreError>> {
+        let (cluster, epoch) = (self.engine.sealing.cluster(), self.engine.view().state.epoch());
+        Box::pin(async move { paths_after(store, &cluster, epoch, revision).await })
+    }
+
     fn copy_new(&self, through: u64) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             while self.has_backup() && self.upload(through).await? {}
@@ -77,7 +94,7 @@ impl Archive {
         uploaded.unwrap_or_else(|_| Err(format!("the backup store did not answer within {} s", TIMEOUT.as_secs())))
     }
 
-    /// Writes one file if a record up to `through` is in none, and returns whether it did.
+    /// Writes one file if a record up to `through` is in none, and returns whether to go on.
     async fn upload(&self, through: u64) -> Result<bool, String> {
         let (view, head) = (self.engine.view(), self.engine.journal.head());
         if !view.state.is_founded() || head.is_empty() {
@@ -86,24 +103,35 @@ impl Archive {
         let (lineage, cluster) = (Lineage::of(&view.state), view.state.cluster());
         let mut uploaded = self.backup.uploaded.lock().await;
         // Taken out, so that the store is listed again after an error or a timeout.
-        let mut listing = match uploaded.take().filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX) {
+        let mut listing = match uploaded
+            .take()
+            .filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX && !self.place.was_claimed_since(listing.at))
+        {
             Some(listing) => listing,
             None => {
                 let store = self.place.store().await.map_err(|error| error.to_string())?;
-                Listing { at: Instant::now(), files: list(&store, cluster).await.map_err(|error| error.to_string())? }
+                RecentFiles::list(&store, cluster, lineage.epoch, view.state.revision().0)
+                    .await
+                    .map_err(|error| error.to_string())?
             }
         };
         let end = head.next_seq.min(through + 1);
-        let Some(Upload { next, replaces }) = lineage.next_upload(&listing.files, head.first_seq..end) else {
+        let Some(Upload { next, replaces }) = lineage.next_upload(&listing.files, head.first_seq.max(listing.from)..end) else {
             *uploaded = Some(listing);
             return Ok(false);
         };
         let (journal, first) = (self.engine.journal.clone(), replaces.first().map_or(next, |file| file.first));
-        let block = raft::offload(move || read_block(&journal, first, next..end, NEW_BYTES_MAX))
-            .await
-            .map_err(|error| error.to_string())?;
-        let block = block.map_err(|error| error.to_string())?;
-        let store = self.place.store().await.map_err(|error| error.to_string())?;
+        let (abandoned, epoch, id) = (listing.abandoned.clone(), lineage.epoch, *cluster);
+        let is_taken = move |first, last| abandoned.contains(&CopyFile { first, last, epoch, node: None, bytes: 0 }.path(&id));
+        let block = raft::offload(move || read_with_free_name(&journal, first, next..end, is_taken)).await;
+        let Some(block) = block.map_err(|error| error.to_string())?.map_err(|error| error.to_string())? else {
+            *uploaded = Some(listing);
+            return Ok(false);
+        };
+        let store = self.place.writable(&self.engine, self).await.map_err(|error| error.to_string())?;
+        if self.place.was_claimed_since(listing.at) {
+            return Ok(true);
+        }
         let written = self.write_copy(&store, lineage.epoch, block).await?;
         for file in &replaces {
             // With Object Lock, or credentials that cannot delete, the small files stay. They do no harm.
@@ -118,6 +146,28 @@ impl Archive {
         *uploaded = Some(listing);
         Ok(true)
     }
+}
+
+/// As [`read_block`], but a record longer or shorter while the file would replace an abandoned one. `None` if that takes more records.
+fn read_with_free_name(
+    journal: &Journal,
+    mut first: u64,
+    mut new: Range<u64>,
+    is_taken: impl Fn(u64, u64) -> bool,
+) -> Result<Option<Block>, JournalError> {
+    while !new.is_empty() {
+        let block = read_block(journal, first, new.clone(), NEW_BYTES_MAX)?;
+        let last = block.next_seq() - 1;
+        if !is_taken(first, last) {
+            return Ok(Some(block));
+        }
+        if first > journal.first_seq() {
+            first -= 1;
+        } else {
+            new.end = last;
+        }
+    }
+    Ok(None)
 }
 
 /// All records from `first` up to the `new` ones, and as many of those as a file takes, but at least one.

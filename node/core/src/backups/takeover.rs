@@ -1,0 +1,33 @@
+//! What a restore or recovery tells the first leader of its timeline about the previous owner of the backup location.
+
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::path::Path;
+use storage::Disk;
+use storage_backup::Owner;
+
+/// In the data directory.
+const FILE: &str = "takeover";
+
+/// Why a new timeline may take the location.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[allow(clippy::large_enum_variant, reason = "a process has one")]
+pub enum Takeover {
+    /// The operator has asked for it, even if the owner runs.
+    Explicit,
+    /// There was no owner, or this one had stopped.
+    OwnerGone(Option<Owner>),
+}
+
+impl Takeover {
+    /// Notes it in the data directory of the node that starts `epoch`.
+    pub fn write(&self, disk: &dyn Disk, data: &Path, epoch: u32) -> io::Result<()> {
+        storage::disk::replace(disk, &data.join(FILE), &serde_json::to_vec(&(epoch, self))?)
+    }
+
+    /// The note and its epoch. Without one, the leader waits to see whether the owner runs.
+    pub(super) fn read(data: &Path) -> Option<(u32, Takeover)> {
+        serde_json::from_slice(&std::fs::read(data.join(FILE)).ok()?).ok()
+    }
+}

@@ -1,0 +1,135 @@
+//! Each node's own view of its backup location: whether it has a successor, and whether it is the one that the leader writes to.
+
+use super::{Fence, PERIOD};
+use crate::backups::BackupError;
+use crate::concern::Concern;
+use node_domain::guard::{AlertKind, Severity};
+use node_domain::ids::Stamp;
+use std::time::Duration;
+use storage_backup::{Owner, Succession};
+use storage_crypto::hex;
+use tokio::time::{Instant, timeout};
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+/// A listing is a billed request. It is repeated this rarely unless the owner object or the leader's check shows another epoch.
+const LIST_EVERY: Duration = Duration::from_secs(1800);
+/// After this long without a leader, the cluster is not healthy.
+const LEADERLESS: Duration = Duration::from_secs(10);
+/// How far a replicated location may be behind the leader's.
+const REPLICA_LAG_MAX_US: u64 = 300_000_000;
+
+impl Fence {
+    /// Returns why the node is fenced. `stopped_at` is its last record before this start.
+    pub(super) async fn watch_location(&self, mut stopped_at: Option<Stamp>) -> String {
+        if self.place.setting().is_none() {
+            return std::future::pending().await;
+        }
+        self.engine.conduit.published().started().await;
+        let (mut list_at, mut led_at, mut reported) = (Instant::now(), Instant::now(), None);
+        loop {
+            if self.replica.silence().await.is_some_and(|silence| silence < LEADERLESS) {
+                led_at = Instant::now();
+            }
+            let is_leaderless = led_at.elapsed() >= LEADERLESS;
+            let is_foreign = self.read_owner().await.is_some_and(|owner| owner.epoch != self.engine.view().state.epoch());
+            if (is_foreign || is_leaderless || Instant::now() >= list_at)
+                && let Some(stored) = self.stored(TIMEOUT).await
+            {
+                let down_since = stopped_at.take().or(is_leaderless.then(|| self.engine.view().state.stamp()));
+                if let Err(reason) = self.obey(&stored, down_since).await {
+                    return reason;
+                }
+                if self.replica.leads() {
+                    self.report_rival(&stored, &mut reported).await;
+                }
+                if self.publish(&stored).await {
+                    list_at = Instant::now() + LIST_EVERY;
+                }
+            }
+            if timeout(PERIOD, self.place.timelines_changed.notified()).await.is_ok() {
+                list_at = Instant::now();
+            }
+        }
+    }
+
+    /// A stored record may be that of a trial, even of a deleted one. Without an explicit takeover it fences only a node that has been
+    /// down since before the successor began, and is not passed on. A standby may read a replica, and so leaves takeovers to the voters.
+    pub(super) async fn obey(&self, stored: &[Succession], down_since: Option<Stamp>) -> Result<(), String> {
+        let votes = self.votes();
+        let (explicit, mut others): (Vec<Succession>, Vec<Succession>) =
+            stored.iter().cloned().partition(|record| !record.promoted.is_empty() || (record.is_takeover && votes));
+        self.stop_if_superseded(&explicit, true).await?;
+        others.retain(|record| down_since.is_some_and(|stamp| stamp.0 < record.since_us));
+        self.stop_if_superseded(&others, false).await
+    }
+
+    /// The records of this epoch and later ones. `None` if the location does not answer.
+    pub(super) async fn stored(&self, patience: Duration) -> Option<Vec<Succession>> {
+        self.engine.check_live().ok()?;
+        let (cluster, epoch) = (hex::encode(&self.engine.sealing.cluster()), self.engine.view().state.epoch());
+        let reading = async { self.place.store().await.ok()?.successions(&cluster, epoch).await.ok() };
+        timeout(patience, reading).await.ok().flatten()
+    }
+
+    /// Also tells health whether this node reaches the leader's backup.
+    async fn read_owner(&self) -> Option<Owner> {
+        self.engine.check_live().ok()?;
+        let (cluster, signer) = (hex::encode(&self.engine.sealing.cluster()), self.engine.sealing.signer().public().to_string());
+        // Taken first, so that the object is at least as new.
+        let renewed_us = self.engine.backup.progress().renewed_us;
+        let reading = async { Ok::<_, BackupError>(self.place.store().await?.owner(&cluster, &signer).await?) };
+        let read = timeout(TIMEOUT, reading).await;
+        let problem = match &read {
+            Err(_) => Some("it does not answer".to_owned()),
+            Ok(Err(error)) => Some(error.to_string()),
+            Ok(Ok(None)) => renewed_us.map(|_| "the leader's backup is not there; check backup.to and its mount".to_owned()),
+            Ok(Ok(Some(owner))) => renewed_us
+                .filter(|leader_us| leader_us.saturating_sub(owner.renewed_us) > REPLICA_LAG_MAX_US)
+                .map(|_| format!("it is an outdated copy, last written by {owner}")),
+        };
+        // A read node never writes a backup, and is never promoted.
+        let problem = problem.filter(|_| !raft::is_read_node(self.replica.id()));
+        let (node, place) = (self.replica.id(), self.place.setting().unwrap_or_default());
+        *self.engine.backup.location_warning.lock() =
+            problem.map(|why| format!("node {node} cannot use its backup location {place}: {why}"));
+        read.ok()?.ok()?
+    }
+
+    /// Stores this timeline's record once it has the right to the location. Returns `false` if that must be retried.
+    async fn publish(&self, stored: &[Succession]) -> bool {
+        let Some(own) = self.announcer.own() else { return true };
+        let own = Succession { is_takeover: self.place.is_taken_over(&self.engine.view().state), ..own };
+        let is_stored =
+            stored.iter().any(|one| one.epoch == own.epoch && one.promoted == own.promoted && one.signer == own.signer);
+        let has_rival = stored.iter().any(|one| one.epoch != own.epoch && self.is_valid(one));
+        if is_stored || !(own.is_takeover || has_rival || self.place.was_claimed()) {
+            return true;
+        }
+        let (Ok(store), signer) = (self.place.store().await, self.engine.sealing.signer()) else { return false };
+        let saved = timeout(TIMEOUT, store.put_succession(&own, &signer)).await;
+        if let Ok(Err(error)) = &saved {
+            tracing::warn!(%error, "the succession record could not be saved; it will be retried");
+        }
+        matches!(saved, Ok(Ok(())))
+    }
+
+    /// Only a person can tell which of two clusters the clients use.
+    async fn report_rival(&self, stored: &[Succession], reported: &mut Option<u32>) {
+        let epoch = self.engine.view().state.epoch();
+        let rival = stored.iter().find(|record| record.epoch != epoch && self.is_valid(record)).map(|record| record.epoch);
+        let Some(other) = rival.filter(|_| rival != *reported) else { return };
+        let concern = Concern {
+            kind: AlertKind::Recovery,
+            severity: Severity::Critical,
+            subject: format!("epoch {other}"),
+            text: format!(
+                "epochs {epoch} and {other} are both live and share a backup location: stop one of the two clusters. To keep this one, \
+                 then run `holdfastd unfence --epoch {other}` on one of its machines"
+            ),
+            manual: "timelines.md#forks",
+        };
+        if concern.raise(&self.engine, "fencing").await {
+            *reported = rival;
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! The files in which a node remembers that it is fenced, and which fences were undone.
+
+use std::io;
+use std::path::Path;
+use storage::Disk;
+use storage_backup::{Revocation, Succession};
+
+/// A line with the reason, and one with the revocation that would undo the fence. Release 0.3.0 wrote only the first.
+const MARKER: &str = "superseded";
+/// The revoked epochs, one on each line.
+const REVOKED: &str = "revoked-epochs";
+/// Exists from the end of a fence until the journal has a record of it.
+pub(super) const UNREPORTED: &str = "unfenced";
+const BEFORE_SUCCESSOR: &str = "superseded by epoch ";
+
+/// Why a node is fenced.
+pub struct Marker {
+    pub reason: String,
+    pub(super) revocation: Option<Revocation>,
+}
+
+impl Marker {
+    /// `None` if the node is not fenced.
+    pub fn read(data: &Path) -> io::Result<Option<Marker>> {
+        let text = match std::fs::read_to_string(data.join(MARKER)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            read => read?,
+        };
+        let (reason, rest) = text.split_once('\n').unwrap_or((text.as_str(), ""));
+        Ok(Some(Marker { reason: reason.to_owned(), revocation: serde_json::from_str(rest).ok() }))
+    }
+
+    pub(super) fn successor(&self) -> Option<u32> {
+        self.reason.split_once(BEFORE_SUCCESSOR)?.1.split(' ').next()?.parse().ok()
+    }
+}
+
+/// Refuses the data directory of a superseded node.
+pub fn check_marker(data: &Path) -> Result<(), String> {
+    let path = data.join(MARKER);
+    match Marker::read(data) {
+        Ok(Some(marker)) => Err(format!("{} says: {}", path.display(), marker.reason)),
+        Ok(None) => Ok(()),
+        Err(error) => Err(format!("read {}: {error}", path.display())),
+    }
+}
+
+/// Keeps the node of `epoch` from serving again.
+pub(crate) fn write_marker(disk: &dyn Disk, data: &Path, epoch: u32, successor: &Succession) -> io::Result<()> {
+    let text = format!("{}\n{}\n", reason(epoch, successor), serde_json::to_string(&successor.revocation())?);
+    storage::disk::replace(disk, &data.join(MARKER), text.as_bytes())
+}
+
+/// The epochs that cannot fence this node.
+pub fn revoked_epochs(data: &Path) -> Vec<u32> {
+    std::fs::read_to_string(data.join(REVOKED)).unwrap_or_default().lines().filter_map(|line| line.parse().ok()).collect()
+}
+
+/// Undoes the fence by `successor`, for good.
+pub(super) fn lift(disk: &dyn Disk, data: &Path, successor: u32) -> io::Result<()> {
+    let epochs: Vec<String> = revoked_epochs(data).into_iter().chain([successor]).map(|epoch| epoch.to_string()).collect();
+    storage::disk::replace(disk, &data.join(REVOKED), epochs.join("\n").as_bytes())?;
+    storage::disk::replace(disk, &data.join(UNREPORTED), b"")?;
+    // Root may run the command, and the node starts as soon as the marker is gone.
+    crate::ownership::give_to_owner(data)?;
+    match disk.remove(&data.join(MARKER)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+pub(super) fn reason(epoch: u32, successor: &Succession) -> String {
+    format!(
+        "this node is fenced: it holds data of epoch {epoch}, which was {BEFORE_SUCCESSOR}{} after record {}. Use the nodes of that \
+         epoch, and run `holdfast cluster rejoin` on this machine. If that cluster is a mistake, stop it and run `holdfastd unfence` \
+         instead (see operate/region-loss.md#a-node-is-fenced)",
+        successor.epoch, successor.revision
+    )
+}

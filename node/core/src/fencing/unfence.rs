@@ -1,0 +1,97 @@
+//! Undoes a wrong fence. One machine signs a revocation into the backup location, where the other fenced nodes find it.
+
+use super::marker::{Marker, lift};
+use crate::ambient::{Ambient, BootError, failed};
+use crate::backups::Place;
+use crate::config::Config;
+use crate::seal::unsealing::unseal_offline;
+use std::time::Duration;
+use storage_backup::{Liveness, Revocation, Store};
+use storage_crypto::hex;
+use tokio::time::{sleep, timeout};
+use zeroize::Zeroizing;
+
+const POLL: Duration = Duration::from_secs(1);
+const LOCATION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What [`unfence`] did.
+pub struct Unfenced {
+    /// The revoked epoch.
+    pub epoch: u32,
+    /// Where other nodes find the revocation.
+    pub location: Option<String>,
+}
+
+/// Revokes `epoch`, or the one that has fenced this node. The node may be running.
+///
+/// # Errors
+/// When there is nothing to revoke, that epoch still runs, or the seal or the location cannot be used.
+pub async fn unfence(
+    config: &Config,
+    ambient: &Ambient,
+    texts: Vec<Zeroizing<String>>,
+    epoch: Option<u32>,
+) -> Result<Unfenced, BootError> {
+    let data = &config.node.data;
+    let fenced_by = Marker::read(data).map_err(failed("read the data directory"))?.and_then(|marker| marker.successor());
+    let Some(epoch) = epoch.or(fenced_by) else {
+        return Err(refused("this node is not fenced. To revoke an epoch that an alert names, add --epoch".to_owned()));
+    };
+    let unsealed = unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
+    let signer = unsealed.ring.snapshot_signer(&unsealed.file.cluster());
+    let revocation = Revocation { cluster: hex::encode(&unsealed.file.cluster()), epoch, signer: signer.public().to_string() };
+    let (is_fenced, mut location) = (fenced_by == Some(epoch), None);
+    if config.backup.to.is_some() || !is_fenced {
+        let store = Place::new(config.backup.to.clone()).store().await.map_err(failed("open the backup location"))?;
+        check_revocable(&store, &revocation, is_fenced).await?;
+        store.put_revocation(&revocation, &signer).await.map_err(failed("save the revocation"))?;
+        location = Some(store.place().to_owned());
+    }
+    if is_fenced {
+        let lifted = lift(&*ambient.disk, data, epoch);
+        // The node may have found the revocation, and done the same at the same time.
+        if !matches!(Marker::read(data), Ok(None)) {
+            lifted.map_err(failed("write the data directory"))?;
+        }
+    }
+    Ok(Unfenced { epoch, location })
+}
+
+/// Returns when the marker is gone. It removes the marker itself once the location has the revocation, which needs no key.
+pub async fn wait_until_unfenced(config: &Config, ambient: &Ambient) {
+    let place = Place::new(config.backup.to.clone());
+    loop {
+        sleep(POLL).await;
+        let revocation = match Marker::read(&config.node.data) {
+            Ok(None) => return,
+            Ok(Some(Marker { revocation: Some(revocation), .. })) => revocation,
+            _ => continue,
+        };
+        let reading = async { place.store().await.ok()?.has_revocation(&revocation).await.ok() };
+        if timeout(LOCATION_TIMEOUT, reading).await == Ok(Some(true)) {
+            match lift(&*ambient.disk, &config.node.data, revocation.epoch) {
+                Ok(()) => return,
+                Err(error) => tracing::error!(%error, "the fence was revoked, but the data directory cannot be written"),
+            }
+        }
+    }
+}
+
+async fn check_revocable(store: &Store, revocation: &Revocation, is_fenced: bool) -> Result<(), BootError> {
+    const READING: &str = "read the backup location";
+    let Revocation { cluster, epoch, signer } = revocation;
+    let stored = store.successions(cluster, *epoch).await.map_err(failed(READING))?;
+    if !is_fenced && !stored.iter().any(|record| record.revocation() == *revocation) {
+        return Err(refused(format!("{} has no succession record of epoch {epoch}", store.place())));
+    }
+    match store.liveness(cluster, signer).await.map_err(failed(READING))? {
+        Liveness::Alive(owner) if owner.epoch == *epoch || (is_fenced && owner.epoch > *epoch) => {
+            Err(refused(format!("the other cluster is still running: {owner}. Stop it first, or two clusters would be live")))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn refused(cause: String) -> BootError {
+    BootError { doing: "unfence".to_owned(), cause }
+}

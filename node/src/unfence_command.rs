@@ -1,0 +1,36 @@
+//! `holdfastd unfence`.
+
+use crate::{Failure, SETTINGS, failed, offline, runtime, say};
+use node::boot::Ambient;
+use node_core::fencing::{Unfenced, unfence};
+use std::path::PathBuf;
+
+#[derive(clap::Args)]
+pub(crate) struct Unfence {
+    /// The node's settings file (holdfast.toml)
+    #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG", default_value = SETTINGS)]
+    config: PathBuf,
+    /// The epoch to revoke (default: the one that has fenced this node)
+    #[arg(long)]
+    epoch: Option<u32>,
+    /// Read unseal shares or the passphrase from standard input, one per line
+    #[arg(long)]
+    unseal_stdin: bool,
+}
+
+impl Unfence {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
+        let Unfenced { epoch, location } = runtime()?.block_on(unfence(&config, &ambient, texts, self.epoch)).map_err(failed)?;
+        say(&match location {
+            Some(location) => format!(
+                "Epoch {epoch} is revoked, and restores ignore it. Fenced nodes that read {location} restart within seconds; run this \
+                 command on any others too."
+            ),
+            None => {
+                format!("Epoch {epoch} is revoked on this node. It has no backup.to, so run this command on each fenced node.")
+            }
+        });
+        Ok(())
+    }
+}
