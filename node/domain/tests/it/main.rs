@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "the vocabulary of the tests is no #[test] itself; what it parses is written here")]
 
 mod areas;
+mod capacity;
 mod detection;
 mod digest;
 mod golden;

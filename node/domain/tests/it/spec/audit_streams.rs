@@ -185,3 +185,10 @@ fn failed(called: &'static str) -> Request {
         report(AuditStreamsUpkeep::Failed { name: name(called), version: stream(world, called).version, error: "refused".into() })
     })
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+    caps: &["audit-streams"],
+    prepare: |_| {},
+    create: |world, number| world.establish_all([put_stream(item(number), None)]),
+    delete: |world, number| world.establish_all([ask(C::Delete { name: name(item(number)) })]),
+}];

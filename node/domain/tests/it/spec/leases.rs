@@ -432,3 +432,24 @@ fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
     }));
     assert_golden("leases", &lines);
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["leases", "all-leases"],
+        prepare: |world| with_role(None)(world),
+        create: |world, _| world.establish_all([ask(create()), made()]),
+        delete: |world, _| world.establish_all([revoke_those(Which::One(newest(world).name)), end()]),
+    },
+    Turnover {
+        caps: &["credentials-roles"],
+        prepare: |world| with_role(None)(world),
+        create: |world, number| {
+            let role = Box::new(CredsRole { name: CredsRoleName::parse(item(number)).unwrap(), ..role(MINUTE_MS, MINUTE_MS) });
+            world.establish(command(LeasesCommand::PutRole { environment: environment(HOME), role }));
+        },
+        delete: |world, number| {
+            let name = CredsRoleName::parse(item(number)).unwrap();
+            world.establish(command(LeasesCommand::DeleteRole { environment: environment(HOME), name }));
+        },
+    },
+];

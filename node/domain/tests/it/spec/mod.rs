@@ -7,6 +7,7 @@ mod acl;
 mod archive;
 mod audit_streams;
 mod break_glass;
+mod capacity;
 mod conditions;
 mod disclosure;
 mod effects;
@@ -56,6 +57,7 @@ mod words;
 mod world;
 mod writing;
 
+use capacity::{Turnover, item};
 use words::*;
 use world::{World, given, newborn};
 

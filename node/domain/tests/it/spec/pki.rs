@@ -553,3 +553,36 @@ fn a_name_is_allowed_by_its_domain_and_by_nothing_that_looks_like_it() {
     let hosts = NameRules { any: true, hosts_only: true, ..NameRules::default() };
     assert_eq!(["a.b", "a b", "-a.b", "a_b.c", "*.a.b"].map(|name| allow(&hosts, name)), [true, false, false, false, false]);
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["pki-authorities"],
+        prepare: |_| {},
+        create: |world, _| world.establish_all([root()]),
+        delete: |world, _| world.establish_all([just(PkiAsk::Delete(Unwanted::Everything))]),
+    },
+    Turnover {
+        caps: &["pki-issuers"],
+        prepare: |world| world.establish_all([root()]),
+        create: |world, number| world.establish_all([add(Adding::Root { is_exported: false }, item(number), Some(item(number)))]),
+        delete: |world, number| {
+            let parts = [Unwanted::Issuer(item(number).into()), Unwanted::Key(item(number).into())];
+            world.establish_all(parts.map(|part| just(PkiAsk::Delete(part))));
+        },
+    },
+    Turnover {
+        caps: &["pki-roles"],
+        prepare: |world| world.establish_all([root()]),
+        create: |world, number| world.establish_all([just(PkiAsk::PutRole(PkiRole::new(name(item(number)))))]),
+        delete: |world, number| world.establish_all([just(PkiAsk::Delete(Unwanted::Role(name(item(number)))))]),
+    },
+    Turnover {
+        caps: &["certificates"],
+        prepare: |_| {},
+        create: |world, _| world.establish_all([root(), put_role(), issue("02", "www.example.org")]),
+        delete: |world, _| {
+            later_ms(2 * DAY_MS)(world);
+            world.establish_all([just(PkiAsk::Tidy { older_than_ms: 0 }), just(PkiAsk::Delete(Unwanted::Issuers))]);
+        },
+    },
+];

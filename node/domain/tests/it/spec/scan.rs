@@ -138,3 +138,10 @@ fn one_folder_cannot_take_all_consents() {
     let world = world.when("root", give("ana/more/")).then_fails_with("the folder ana/ has 8000 scan consents already");
     world.when("root", give("bob/")).then_is_done();
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+    caps: &["scan-consents"],
+    prepare: |_| {},
+    create: |world, number| world.establish_all([ask(ScanCommand::Consent(consent(item(number))))]),
+    delete: |world, number| world.establish_all([ask(ScanCommand::Withdraw(consent(item(number))))]),
+}];

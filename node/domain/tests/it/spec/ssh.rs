@@ -373,3 +373,37 @@ fn bytes_of_every_event_and_row_never_drift() {
         .map(|(name, row)| (name.to_owned(), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Ssh(row)))))));
     assert_golden("ssh", &[events.to_vec(), rows.to_vec()].concat());
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["ssh-authorities"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([put_authority(item(number))]),
+        delete: |world, number| {
+            world.establish_all([ask(move |_| SshCommand::DeleteAuthority {
+                environment: environment(HOME),
+                name: path(item(number)),
+            })])
+        },
+    },
+    Turnover {
+        caps: &["ssh-roles"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([put_role(item(number), signing(for_users()))]),
+        delete: |world, number| {
+            world.establish_all([ask(move |_| SshCommand::DeleteRole {
+                environment: environment(HOME),
+                name: path(item(number)),
+            })])
+        },
+    },
+    Turnover {
+        caps: &["ssh-passwords", "all-ssh-passwords"],
+        prepare: |world| world.establish_all([put_door()]),
+        create: |world, _| {
+            let hash = world.draw_hash();
+            world.establish_all([password_for("admin", "10.0.0.7", hash)]);
+        },
+        delete: |world, _| world.establish_all([revoke_passwords()]),
+    },
+];

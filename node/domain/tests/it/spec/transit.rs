@@ -280,3 +280,25 @@ fn an_operation_has_the_path_of_what_it_does() {
     }
     assert_eq!(Deed::path_by(Operation::TransitExport, "no name"), "transit/keys/no name");
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["transit-keys"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([create(item(number), Terms { deletion_allowed: true, ..aes() })]),
+        delete: |world, number| {
+            let key = path(item(number));
+            world.establish_all([ask(|_| TransitCommand::Delete { environment: environment(HOME), key, even_so: false })]);
+        },
+    },
+    Turnover {
+        caps: &["transit-versions"],
+        prepare: |world| world.establish_all([create("cards", aes())]),
+        create: |world, number| world.establish_all([cards(rotate(number + 1))]),
+        delete: |world, number| {
+            let oldest = Some(number + 1);
+            let change = TermsChange { min_decryption: oldest, min_encryption: oldest, ..TermsChange::default() };
+            world.establish_all([cards(configure(change)), cards(trim(number + 1))]);
+        },
+    },
+];

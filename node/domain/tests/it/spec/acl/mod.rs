@@ -124,3 +124,12 @@ fn the_bytes_of_vault_policies_never_change() {
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     assert_golden("acl", &all.map(|(name, bytes)| (name.to_owned(), hex(bytes))));
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+    caps: &["vault-policy-bytes"],
+    prepare: |_| {},
+    create: |world, number| {
+        world.establish_all([put_acl(AclPolicy { text: "#".repeat(16 << 10), ..acl_policy(item(number), &[]) })])
+    },
+    delete: |world, number| world.establish_all([delete_policy(item(number))]),
+}];

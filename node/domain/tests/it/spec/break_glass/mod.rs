@@ -249,3 +249,24 @@ fn alerts(world: &World) -> Vec<String> {
     let start = format!("break-glass {} ", newest(world).id());
     world.state.guard().outbox.alerts().filter_map(|alert| alert.subject.strip_prefix(&start).map(str::to_owned)).collect()
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["break-glass-profiles"],
+        prepare: |world| people()(world),
+        create: |world, number| world.establish_all([put_profile(Profile { name: name(item(number)), ..profile() })]),
+        delete: |world, number| {
+            world.establish(command(BreakGlassCommand::DeleteProfile { name: name(item(number)) }));
+        },
+    },
+    Turnover {
+        caps: &["break-glass-requests"],
+        prepare: |world| *world = with_profile(profile()).uncompared(),
+        create: |world, _| {
+            later_ms(3 * MINUTE_MS)(world);
+            logged_in("ana")(world);
+            by("ana", request())(world);
+        },
+        delete: |world, _| by("ana", withdraw())(world),
+    },
+];

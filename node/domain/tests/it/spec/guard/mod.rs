@@ -44,3 +44,27 @@ pub(super) fn alerts(world: &World) -> Vec<String> {
 }
 
 use super::world::wrapped_key;
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["alert-sinks"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([sink(item(number), Severity::Note)]),
+        delete: |world, number| world.establish_all([guard(GuardCommand::DeleteSink { name: sink_name(item(number)) })]),
+    },
+    Turnover {
+        caps: &["value-rules"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([rules::put_rule(rules::rule(item(number)))]),
+        delete: |world, number| world.establish_all([guard(GuardCommand::DeleteRule { name: rules::rule(item(number)).name })]),
+    },
+    Turnover {
+        caps: &["open-promotions"],
+        prepare: |world| world.establish_all([put_in("staging", "app")]),
+        create: |world, _| world.establish_all([promotions::plan(&[("app", "app")])]),
+        delete: |world, _| {
+            let id = world.state.guard().promotions.plans().map(|plan| plan.id).max().unwrap();
+            world.establish_all([guard(GuardCommand::CancelPromotion { id })]);
+        },
+    },
+];

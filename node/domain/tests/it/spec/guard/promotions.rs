@@ -18,7 +18,7 @@ fn item(world: &World, from: &str, to: &str, kind: DifferenceKind) -> PromotionI
 }
 
 /// Plans to carry these from staging to production; the door compared what stands there just now.
-fn plan(items: &'static [(&'static str, &'static str)]) -> Request {
+pub(super) fn plan(items: &'static [(&'static str, &'static str)]) -> Request {
     plan_kinds(items.iter().map(|(from, to)| (*from, *to, DifferenceKind::Changed)).collect())
 }
 

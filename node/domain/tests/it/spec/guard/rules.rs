@@ -8,7 +8,7 @@ use node_domain::policy::PathPattern;
 use node_domain::sealed::{Checked, Held, Sealed};
 use node_domain::secret::SecretType;
 
-fn rule(name: &str) -> ValueRule {
+pub(super) fn rule(name: &str) -> ValueRule {
     ValueRule {
         name: RuleName::parse(name).unwrap(),
         kind: None,

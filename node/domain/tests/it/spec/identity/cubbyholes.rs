@@ -3,12 +3,12 @@
 use super::*;
 use node_domain::identity::CubbyholeWish;
 
-fn keeps(at: &str, bytes: usize) -> Request {
+pub(super) fn keeps(at: &str, bytes: usize) -> Request {
     let payload = [b"<<ciphertext>>".to_vec(), vec![0; bytes]].concat().into();
     asks(IdentityCommand::Cubbyhole(CubbyholeWish::Write { path: path(at), payload }))
 }
 
-fn deletes(at: &str) -> Request {
+pub(super) fn deletes(at: &str) -> Request {
     asks(IdentityCommand::Cubbyhole(CubbyholeWish::Delete { path: path(at) }))
 }
 

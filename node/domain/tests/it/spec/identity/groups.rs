@@ -17,14 +17,14 @@ fn ids(world: &mut World) -> [EntityId; 2] {
     [(); 2].map(|()| EntityId(u128::from(world.draw()).to_be_bytes()))
 }
 
-fn named(name: &'static str, action: Action) -> Request {
+pub(super) fn named(name: &'static str, action: Action) -> Request {
     Box::new(move |world| {
         let command = NamedCommand { name: name.into(), action, ids: ids(world) };
         Command::Area(Box::new(AreaCommand::Entities(EntitiesCommand::Named(Box::new(command)))))
     })
 }
 
-fn put_entity(name: &'static str, policies: &[&str]) -> Request {
+pub(super) fn put_entity(name: &'static str, policies: &[&str]) -> Request {
     named(name, Action::PutEntity(EntitySettings { policies: gives(policies).policies, ..EntitySettings::default() }))
 }
 
@@ -32,7 +32,7 @@ fn link(name: &'static str, login: &str) -> Request {
     named(name, Action::Link(principal(login)))
 }
 
-fn internal(name: &'static str, policies: &[&str], members: &[&str], subgroups: &[&str]) -> Request {
+pub(super) fn internal(name: &'static str, policies: &[&str], members: &[&str], subgroups: &[&str]) -> Request {
     let [members, subgroups] = [members, subgroups].map(|names| names.iter().map(|name| (*name).to_owned()).collect());
     named(name, Action::PutGroup(GroupSettings { policies: gives(policies).policies, members, subgroups, ..Default::default() }))
 }
@@ -43,7 +43,7 @@ fn external(name: &'static str, policies: &[&str], alias: &str) -> Request {
     named(name, Action::PutGroup(GroupSettings { policies: gives(policies).policies, alias, ..Default::default() }))
 }
 
-fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
+pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
     let issuer = Box::new(Issuer {
         name: called(name),
         url: format!("https://{name}"),

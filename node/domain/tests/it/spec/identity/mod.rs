@@ -1,6 +1,7 @@
 //! Who is calling: tokens with terms, users, machines, certificates, issuers, wrapping; and the bytes of what happens to them.
 
 mod bindings;
+pub(super) mod capacity;
 mod cubbyholes;
 mod directories;
 pub(super) mod entities;

@@ -73,3 +73,23 @@ fn put_under(at: &'static str, key: u32) -> Request {
 fn retire(version: u32) -> Request {
     upkeep(KeysUpkeep::RetireEnvironmentKey { environment: environment(HOME), version })
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["environment-key-versions"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([rotate(HOME, number + 1)]),
+        delete: |world, number| {
+            later_ms(DAY_MS)(world);
+            world.establish_all([retire(number)]);
+        },
+    },
+    Turnover {
+        caps: &["environments"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([create_environment(item(number))]),
+        delete: |world, number| {
+            world.establish_all([ask(KeysCommand::DeleteEnvironment { environment: environment(item(number)) })])
+        },
+    },
+];

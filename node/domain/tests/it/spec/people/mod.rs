@@ -3,6 +3,7 @@
 mod approvals;
 mod duplicates;
 mod golden;
+mod idle;
 mod logins;
 mod resolver;
 

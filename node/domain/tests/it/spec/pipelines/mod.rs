@@ -145,3 +145,21 @@ fn expire() -> Request {
         Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Pipelines(PipelinesUpkeep::Expire { id: newest(world).id }))))
     })
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["pipelines"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([put_pipeline(Pipeline { name: name(item(number)), ..shop() })]),
+        delete: |world, number| world.establish_all([ask(PipelinesCommand::Delete { name: name(item(number)) })]),
+    },
+    Turnover {
+        caps: &["open-pipeline-runs"],
+        prepare: |world| world.establish_all([put_pipeline(shop())]),
+        create: |world, number| {
+            let digest = u128::from(number).to_be_bytes();
+            world.establish_all([begin_with(0, move |run| run.verdict.as_mut().unwrap().0.digest = digest)]);
+        },
+        delete: |world, _| world.establish_all([end(Outcome::Succeeded)]),
+    },
+];

@@ -178,3 +178,10 @@ fn cancel_maintenance() -> Request {
         ask(PostureCommand::CancelMaintenance { id })(world)
     })
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+    caps: &["maintenance-windows"],
+    prepare: |_| {},
+    create: |world, number| world.establish_all([announce(item(number), DAY_MS)]),
+    delete: |world, _| world.establish_all([cancel_maintenance()]),
+}];

@@ -180,3 +180,24 @@ fn last_alert(world: &World) -> &Alert {
 pub(super) fn with_every_action() -> Fact {
     done(set(RuleKind::Canary, acting(Action::ALL)))
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["silences"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([silence(RuleKind::Volume, item(number), "")]),
+        delete: |world, _| world.establish_all([unsilence()]),
+    },
+    Turnover {
+        caps: &["canaries"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([put(item(number)), add_canary(item(number))]),
+        delete: |world, number| world.establish_all([remove_canary(item(number))]),
+    },
+    Turnover {
+        caps: &["protective-measures"],
+        prepare: |world| world.establish_all([set(RuleKind::Volume, acting(&[Action::RateLimit]))]),
+        create: |world, number| world.establish_all([report(RuleKind::Volume, Some(item(number)))]),
+        delete: |world, _| world.establish_all([lift()]),
+    },
+];

@@ -219,3 +219,14 @@ fn rotations_that_do_not_end_leave_room_for_an_emergency() {
     let refused = world.when("nobody", begin("db/a", "drawn")).then_refuses("1000 rotations are already in progress there");
     refused.when("root", emergency("db/a")).then_is_done().when("nobody", begin("db/a", "drawn")).then_is_done();
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+    caps: &["emergency-rotations"],
+    prepare: |world| {
+        added("db/a", 1)(world);
+        daily("db/a")(world);
+        world.establish_all([wants(1)]);
+    },
+    create: |world, _| world.establish_all([emergency("db/a")]),
+    delete: |world, _| later_ms(DAY_MS)(world),
+}];

@@ -534,3 +534,43 @@ fn a_reason_with_a_token_in_it_is_recorded_without() {
 fn wanted() -> Wanted {
     Wanted { by: principal("ana"), reason: "a laptop is gone".into(), is_emergency: true }
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["connections"],
+        prepare: |_| {},
+        create: |world, number| {
+            let connection = Box::new(Connection { name: ConnectionName::parse(item(number)).unwrap(), ..*connection(None) });
+            world.establish(command(RotationCommand::PutConnection { environment: environment(HOME), connection }));
+        },
+        delete: |world, number| {
+            let name = ConnectionName::parse(item(number)).unwrap();
+            world.establish(command(RotationCommand::DeleteConnection { environment: environment(HOME), name }));
+        },
+    },
+    Turnover {
+        caps: &["rotation-schedules"],
+        prepare: |_| {},
+        create: |world, number| {
+            added(item(number), 1)(world);
+            daily(item(number))(world);
+        },
+        delete: |world, number| {
+            world.establish_all([ask(RotationCommand::DeleteSchedule {
+                environment: environment(HOME),
+                target: of(item(number)),
+            })])
+        },
+    },
+    Turnover {
+        caps: &["failing-rotations"],
+        prepare: |_| {},
+        create: |world, number| {
+            added(item(number), 1)(world);
+            daily(item(number))(world);
+            later_ms(2 * DAY_MS)(world);
+            world.establish_all([begin(item(number), "new"), step(item(number), failed())]);
+        },
+        delete: |world, number| world.establish_all([finish(item(number))]),
+    },
+];

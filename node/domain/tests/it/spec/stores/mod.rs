@@ -256,3 +256,18 @@ fn drifted_by(at: &'static str, kind: DriftKind) -> Fact {
 pub(super) fn pull(at: &'static str) -> Request {
     update("aws", at, CopyStep::Pulled, |world, update| update.values.push(world.seal("pulled")))
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["stores"],
+        prepare: |world| world.establish_all([put("stores/login")]),
+        create: |world, number| world.establish_all([put_store(store(item(number), StoreKind::Vault))]),
+        delete: |world, number| world.establish_all([delete_store(item(number))]),
+    },
+    Turnover {
+        caps: &["routes"],
+        prepare: |world| world.establish_all([put("stores/login"), put_store(store("bao", StoreKind::Vault))]),
+        create: |world, number| world.establish_all([put_route(push(item(number), &format!("app/{number}/"), "bao"))]),
+        delete: |world, number| world.establish_all([change(item(number), RouteAction::Delete)]),
+    },
+];

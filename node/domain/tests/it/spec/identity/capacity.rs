@@ -1,0 +1,94 @@
+//! How the caps of identities fill and empty.
+
+use super::*;
+use crate::spec::capacity::{Turnover, item};
+use node_domain::areas::entities::Action;
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
+    Turnover {
+        caps: &["users"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([create_user(item(number), gives(&["root"]))]),
+        delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteUser { name: called(item(number)) })]),
+    },
+    Turnover {
+        caps: &["machines"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([machine(item(number), u128::from(number).to_be_bytes())]),
+        delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteMachine { name: called(item(number)) })]),
+    },
+    Turnover {
+        caps: &["cert-roles"],
+        prepare: |_| {},
+        create: |world, number| {
+            let (name, common_names, grants) = (called(item(number)), vec!["web".to_owned()], gives(&["root"]));
+            world.establish_all([asks(IdentityCommand::PutCertRole { name, names: Vec::new(), common_names, grants })]);
+        },
+        delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteCertRole { name: called(item(number)) })]),
+    },
+    Turnover {
+        caps: &["issuers"],
+        prepare: |world| world.establish_all([put_policy("readers", vec![])]),
+        create: |world, number| world.establish_all([groups::issuer(item(number), None)]),
+        delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteIssuer { name: called(item(number)) })]),
+    },
+    Turnover {
+        caps: &["secret-ids", "all-secret-ids"],
+        prepare: |world| world.establish_all([machine("ci", logins::ROLE_ID)]),
+        create: |world, number| world.establish_all([logins::issue(hash_of(number), 0, 0)]),
+        delete: |world, number| {
+            let accessor = Accessor::of(&hash_of(number));
+            world.establish_all([asks(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })]);
+        },
+    },
+    Turnover {
+        caps: &["logins"],
+        prepare: |world| world.establish_all([machine("ci", logins::ROLE_ID), logins::issue([1; 32], 0, 0)]),
+        create: |world, _| world.establish_all([logins::machine_logs_in(logins::ROLE_ID, [1; 32])]),
+        delete: |world, _| later_ms(60_000)(world),
+    },
+    Turnover {
+        caps: &["entities"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([groups::put_entity(item(number), &[])]),
+        delete: |world, number| world.establish_all([groups::named(item(number), Action::DeleteEntity)]),
+    },
+    Turnover {
+        caps: &["group-members"],
+        prepare: |_| {},
+        create: |world, number| {
+            world.establish_all([groups::put_entity(item(number), &[]), groups::internal("all", &[], &[item(number)], &[])])
+        },
+        delete: |world, number| world.establish_all([groups::named(item(number), Action::DeleteEntity)]),
+    },
+    Turnover {
+        caps: &["cubbyhole-values", "cubbyhole-bytes", "all-cubbyhole-values", "all-cubbyhole-bytes"],
+        prepare: |_| {},
+        create: |world, number| world.establish_all([cubbyholes::keeps(item(number), 4096)]),
+        delete: |world, number| world.establish_all([cubbyholes::deletes(item(number))]),
+    },
+    Turnover {
+        caps: &["wrappings", "wrapped-bytes", "all-wrappings", "all-wrapped-bytes"],
+        prepare: |_| {},
+        create: |world, number| {
+            let (hash, payload) = (hash_of(number), vec![0; 4096].into());
+            let wish = WrapWish { hash, payload, about: String::new(), ttl_ms: 60_000, of: None };
+            world.establish_all([asks(IdentityCommand::Wrap(wish))]);
+        },
+        delete: |world, _| later_ms(60_000)(world),
+    },
+];
+
+fn machine(name: &str, role_id: [u8; 16]) -> Request {
+    asks(IdentityCommand::CreateMachine {
+        name: called(name),
+        role_id,
+        grants: gives(&["root"]),
+        secret_ttl_ms: 0,
+        secret_uses: 0,
+    })
+}
+
+fn hash_of(number: u32) -> TokenHash {
+    *blake3::hash(&number.to_be_bytes()).as_bytes()
+}
