@@ -170,7 +170,8 @@ impl Seen {
         }
         let ahead = self.log_ahead;
         let words = format!("audit timestamps are {:.1} s ahead of the members' clocks", ahead.as_secs_f64());
-        let indicator = if ahead > AHEAD_WARN { warn("clock", words) } else { pass("clock", words) };
+        let advice = "if the clocks are right, this shrinks by 15 minutes an hour and needs no action";
+        let indicator = if ahead > AHEAD_WARN { warn("clock", format!("{words}; {advice}")) } else { pass("clock", words) };
         indicator.with(ahead.as_secs_f64(), "s ahead")
     }
 

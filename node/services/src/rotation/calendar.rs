@@ -237,6 +237,9 @@ pub(super) mod tests {
         assert_eq!(opening("2026-01-03T22:30:00Z"), at("2026-01-03T22:30:00Z"), "it is open");
         assert_eq!(opening("2026-01-04T02:59:00Z"), at("2026-01-04T02:59:00Z"), "on Sunday still");
         assert_eq!(opening("2026-01-04T03:00:00Z"), at("2026-01-10T21:00:00Z"));
+        let closed_until = |log: &str, clock: &str| calendar.closed_until(Times { log: at(log), ..Times::at(at(clock)) });
+        assert_eq!(closed_until("2026-01-06T12:00:00Z", "2026-01-03T22:30:00Z"), None, "the clock decides, not log time");
+        assert_eq!(closed_until("2026-01-03T22:00:00Z", "2026-01-03T17:00:00Z"), Some(at("2026-01-04T01:00:00Z")));
     }
 
     #[test]

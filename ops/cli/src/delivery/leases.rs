@@ -17,9 +17,18 @@ pub(crate) fn renewal_due_ms(expires_at_ms: u64, skew_ms: i64) -> u64 {
     now_ms + expires_at_ms.saturating_sub(now_ms.saturating_add_signed(skew_ms)) / 3 * 2
 }
 
+/// The skew after a renewal by `ttl_ms`. After a clock jump the cluster's log time is ahead by an amount that shrinks, and an outdated
+/// skew would cause renewals without a pause. A renewal that has reached the maximum lifetime says nothing about the time.
+pub(crate) fn skew_after_renewal(skew_ms: i64, ttl_ms: u64, (expires_at_ms, latest_ms): (u64, u64)) -> i64 {
+    const ORDINARY_SKEW_MS: i64 = 5000;
+    let measured_ms = expires_at_ms.saturating_sub(ttl_ms).checked_signed_diff(time::now_ms()).unwrap_or(0);
+    if expires_at_ms != latest_ms && skew_ms.max(measured_ms) > ORDINARY_SKEW_MS { measured_ms.max(0) } else { skew_ms }
+}
+
 struct Held {
     password: Zeroizing<String>,
     lease: v1::Lease,
+    ttl_ms: u64,
     skew_ms: i64,
     due_ms: u64,
 }
@@ -42,8 +51,9 @@ impl Leases {
         let lease = v1::Lease { username: answer.username.clone(), ..answer.lease.unwrap_or_default() };
         let skew_ms = lease.created_at_ms.checked_signed_diff(time::now_ms()).unwrap_or(0);
         let password = Zeroizing::new(answer.password);
+        let ttl_ms = lease.expires_at_ms.saturating_sub(lease.created_at_ms);
         let due_ms = renewal_due_ms(lease.expires_at_ms, skew_ms);
-        self.0.insert(key, Held { password: password.clone(), lease, skew_ms, due_ms });
+        self.0.insert(key, Held { password: password.clone(), lease, ttl_ms, skew_ms, due_ms });
         Ok((answer.username, password))
     }
 
@@ -75,6 +85,7 @@ impl Leases {
         let request = v1::RenewLeaseRequest { environment: held.lease.environment.clone(), lease: name.clone(), increment_ms: 0 };
         match client.leases().renew(request).await.doing(|| format!("renew the lease {name}")) {
             Ok(lease) if lease.expires_at_ms > held.lease.expires_at_ms => {
+                held.skew_ms = skew_after_renewal(held.skew_ms, held.ttl_ms, (lease.expires_at_ms, lease.expires_latest_ms));
                 held.due_ms = renewal_due_ms(lease.expires_at_ms, held.skew_ms);
                 held.lease.expires_at_ms = lease.expires_at_ms;
                 Ok(true)
@@ -85,5 +96,21 @@ impl Leases {
                 Ok(false)
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_renewal_measures_a_large_skew_again() {
+        const HOUR_MS: u64 = 3_600_000;
+        let hours = |skew_hours: i64, expires_in_hours: u64, is_last: bool| {
+            let end_ms = time::now_ms() + expires_in_hours * HOUR_MS;
+            let skew_ms = skew_after_renewal(skew_hours * 3_600_000, HOUR_MS, (end_ms, if is_last { end_ms } else { 0 }));
+            (skew_ms + 1_800_000).div_euclid(3_600_000)
+        };
+        assert_eq!([hours(5, 3, false), hours(0, 3, false), hours(5, 3, true), hours(0, 0, false)], [2, 2, 5, 0]);
     }
 }

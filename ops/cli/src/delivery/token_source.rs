@@ -8,7 +8,10 @@ use std::{
 use proto_client::{Client, Token, v1};
 use tokio::time::{sleep, timeout};
 
-use super::{Destination, leases::renewal_due_ms};
+use super::{
+    Destination,
+    leases::{renewal_due_ms, skew_after_renewal},
+};
 use crate::{
     exit::{Doing, Exit, Failure},
     input,
@@ -103,7 +106,12 @@ impl TokenSource {
             match look_up(&client).await {
                 // A token that may not look at itself may not renew itself either.
                 Err(failure) if failure.exit == Exit::Denied => (client, v1::Token::default(), 0),
-                details => (client, details?, 0),
+                details => {
+                    let details = details?;
+                    // The cluster's time is at least that of the token's creation.
+                    let skew_ms = details.created_at_ms.checked_signed_diff(time::now_ms()).unwrap_or(0).max(0);
+                    (client, details, skew_ms)
+                }
             }
         };
         let renewal_due_ms = (details.expires_at_ms > 0).then(|| renewal_due_ms(details.expires_at_ms, skew_ms));
@@ -177,6 +185,8 @@ impl Login {
         self.renewal_due_ms = match renewed.doing(|| "renew the token".to_owned()) {
             Ok(token) if token.expires_at_ms > self.details.expires_at_ms => {
                 self.details.expires_at_ms = token.expires_at_ms;
+                let ends_ms = (token.expires_at_ms, token.expires_latest_at_ms);
+                self.skew_ms = skew_after_renewal(self.skew_ms, self.details.renewal_ms, ends_ms);
                 Some(renewal_due_ms(token.expires_at_ms, self.skew_ms))
             }
             Err(failure) if failure.exit == Exit::NotAuthenticated => return Err(failure),

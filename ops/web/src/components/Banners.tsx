@@ -43,7 +43,8 @@ function GrantBanner() {
   }, [granted]);
   useEffect(() => {
     if (!held) return;
-    const timer = setTimeout(() => restoreGrant(null), held.ends_at_ms - Date.now());
+    // Log time can be months ahead after a clock jump, and a timer that overflows fires at once.
+    const timer = setTimeout(() => restoreGrant(null), Math.min(held.ends_at_ms - Date.now(), 2 ** 31 - 1));
     return () => clearTimeout(timer);
   }, [held]);
   if (!held) return null;

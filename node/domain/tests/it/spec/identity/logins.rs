@@ -263,6 +263,22 @@ fn a_certificate_logs_in_by_its_names_and_its_token_never_outlives_it() {
 }
 
 #[test]
+fn certificates_and_jwts_expire_by_the_clock_while_log_time_is_ahead() {
+    use node_domain::decide::Context;
+    for login in [certificate("a.ci.example.org", "", 40_000), jwt(None, 40_000)] {
+        let mut world = given([cert_role(), done(put_issuer("holdfast"))]);
+        let (command, log) = (login(&mut world), world.now.plus_ms(7_200_000));
+        let after = |ms| {
+            let context = Context { clock: world.now.plus_ms(ms).as_clock_time(), ..Context::at(log) };
+            node_domain::decide(&world.state, &context, command.clone())
+        };
+        let (events, _) = after(0).unwrap();
+        assert!(events.iter().find_map(|event| event.new_token()).unwrap().is_valid_at(log.plus_ms(20_000)));
+        assert!(after(40_000).is_err());
+    }
+}
+
+#[test]
 fn whoever_logs_in_by_his_authority_is_known_by_what_his_certificate_shows() {
     let names = vec![NameGlob::parse("signed-by:aa").unwrap()];
     let role = IdentityCommand::PutCertRole { name: called("all"), names, common_names: Vec::new(), grants: gives(&["root"]) };
