@@ -2,6 +2,7 @@
 
 import json
 import os
+from contextlib import contextmanager
 
 import cast
 import pytest
@@ -42,10 +43,15 @@ def require(missing):
 
 @pytest.fixture(scope="session")
 def company(tmp_path_factory):
+    with running_company(tmp_path_factory.mktemp("company"), cast.PEOPLE, cast.GROUPS) as company:
+        yield company
+
+
+@contextmanager
+def running_company(home, more_people, more_groups):
     require(Company.missing())
-    home = tmp_path_factory.mktemp("company")
     settings = [f"journal.stream_directory={home}/siem", "journal.copy_every_ms=500"]
-    with Company(*settings, people=[*PEOPLE, *cast.PEOPLE], groups={**GROUPS, **cast.GROUPS}, home=home) as company:
+    with Company(*settings, people=[*PEOPLE, *more_people], groups={**GROUPS, **more_groups}, home=home) as company:
         company.login(ADMIN)
         yield company
 
@@ -58,6 +64,12 @@ def issuer(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def team(company, issuer):
+    with running_team(company, issuer) as team:
+        yield team
+
+
+@contextmanager
+def running_team(company, issuer):
     require([] if Postgres.is_installed() else ["PostgreSQL"])
     (company.home / "jwks.json").write_text(json.dumps(issuer.key_set))
     with Postgres() as database, OpenBao() as store:

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 from team import ADMIN
-from testkit import REPOSITORY, Cluster, OpenBao, until
+from testkit import REPOSITORY, Cluster, FakeClock, OpenBao, until
 
 ROTATABLE = ["shop/orders", "shop/session-key"]
 SHOP = [*ROTATABLE, "shop/bank-key"]
@@ -29,7 +29,8 @@ def assert_store_is_current(team):
 
 
 def assert_deployment_works(team, issuer):
-    identity = issuer.token("github", "holdfast", {"iss": "https://token.actions.githubusercontent.com"})
+    times = {"iat": FakeClock.now(), "nbf": FakeClock.now() - 5, "exp": FakeClock.now() + 600}
+    identity = issuer.token("github", "holdfast", {"iss": "https://token.actions.githubusercontent.com", **times})
     job = "holdfast pipeline run shop -- sh -c 'printenv ORDERS_PASSWORD SESSION_KEY BANK_KEY | tee deployed'"
     assert team.sh("pipeline/shop", job, HOLDFAST_ID_TOKEN=identity).split() == ["***"] * 3
     assert team.sh("pipeline/shop", "cat deployed").split() == [team.values[path] for path in SHOP]

@@ -5,6 +5,7 @@ Python imports this package, shell scripts source kit.sh, and the browser tests 
 
 from .cluster import Cluster, node_flags
 from .company import Company, Person
+from .fake_clock import FakeClock
 from .guide import Guide
 from .openbao import OpenBao
 from .postgres import Postgres
@@ -21,6 +22,7 @@ __all__ = [
     "TOOLS",
     "Cluster",
     "Company",
+    "FakeClock",
     "FakeWitness",
     "Guide",
     "LiteWitness",

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from .fake_clock import FakeClock
 from .processes import BIN, TIED, free_ports, until
 
 TRUST_STORE = str(Path(__file__).with_name("trust-store.crt"))
@@ -46,6 +47,7 @@ class Cluster:
         self.variables = {
             "PATH": f"{programs}:{os.environ['PATH']}",
             **{name: value for name, value in os.environ.items() if name == "LLVM_PROFILE_FILE"},  # set by ops/coverage
+            **FakeClock.variables,
             "HOLDFAST_CONFIG": str(self.profile),
             # On a busy machine, a slow answer must be neither an error nor a reason to use a session's cache.
             "HOLDFAST_TIMEOUT": "60s",

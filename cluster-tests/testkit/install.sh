@@ -31,6 +31,7 @@ if [ $# = 0 ]; then
     command -v chromium-headless-shell > /dev/null || command -v chromium > /dev/null || missing+=(chromium-headless-shell)
     [ -x /usr/sbin/nginx ] || missing+=(nginx)
     command -v softhsm2-util > /dev/null || missing+=(softhsm2)
+    compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' > /dev/null || missing+=(libfaketime)
     # For libFuzzer.
     command -v c++ > /dev/null || missing+=(g++)
     if [ ${#missing[@]} -gt 0 ] && [ "$(id -u)" = 0 ] && command -v apt-get > /dev/null; then

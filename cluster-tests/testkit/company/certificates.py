@@ -3,6 +3,8 @@
 import subprocess
 from pathlib import Path
 
+from ..fake_clock import FakeClock
+
 
 class Certificates:
     """A CA, and one server certificate for localhost and 127.0.0.1, in a new `folder`."""
@@ -18,7 +20,9 @@ class Certificates:
 
 
 def _create(name: str, certificate: Path, key: Path, *flags: str | Path) -> None:
-    request = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "200"]
+    # Renewing these is not the job of Holdfast, so they outlast a test that moves the clock.
+    days = "5000" if FakeClock.variables else "200"
+    request = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", days]
     subprocess.run(
         [*request, "-subj", f"/CN={name}", "-out", certificate, "-keyout", key, *flags], check=True, capture_output=True
     )

@@ -1,0 +1,62 @@
+"""Another time of day for a test's processes, by libfaketime. The machine's clock and monotonic clocks stay real."""
+
+import os
+import shutil
+import tempfile
+import time
+from pathlib import Path
+from typing import ClassVar
+
+LIBRARY = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+
+
+class FakeClock:
+    """Applies to the servers that start, and to the clients of the clusters that are created, within its `with` block.
+
+    The test's own process and Go programs keep the real time.
+    """
+
+    # Empty outside a block.
+    variables: ClassVar[dict[str, str]] = {}
+    _offset_s: ClassVar[int] = 0
+
+    def __enter__(self) -> "FakeClock":
+        self._file = Path(tempfile.mkdtemp(prefix="holdfast-clock-"), "offset")
+        # Databases run as another user.
+        self._file.parent.chmod(0o755)
+        self.set(0)
+        FakeClock.variables = {
+            "LD_PRELOAD": str(LIBRARY),
+            "FAKETIME_TIMESTAMP_FILE": str(self._file),
+            "FAKETIME_CACHE_DURATION": "1",
+            "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+            "FAKETIME_DISABLE_SHM": "1",
+            # With this workaround on, timed waits return at once and idle threads spin.
+            "FAKETIME_FORCE_MONOTONIC_FIX": "0",
+            "NO_FAKE_STAT": "1",
+        }
+        os.environ.update(FakeClock.variables)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for name in FakeClock.variables:
+            del os.environ[name]
+        FakeClock.variables, FakeClock._offset_s = {}, 0
+        shutil.rmtree(self._file.parent)
+
+    @staticmethod
+    def missing() -> list[str]:
+        return [] if LIBRARY else ["libfaketime"]
+
+    @staticmethod
+    def now() -> int:
+        """The time that those processes see, in seconds since 1970."""
+        return int(time.time()) + FakeClock._offset_s
+
+    def set(self, days: float) -> None:
+        """Puts the clock this far ahead of the real one. Running processes follow within two seconds."""
+        FakeClock._offset_s = round(days * 86_400)
+        new = self._file.with_suffix(".new")
+        new.write_text(f"{FakeClock._offset_s:+}\n")
+        new.chmod(0o644)
+        new.replace(self._file)
