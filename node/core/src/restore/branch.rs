@@ -1,6 +1,6 @@
 //! Exports the records that a node of an old primary wrote after a promotion.
 
-use super::recover::{Survivor, catch_journal_up, chain_point, given_back, holding, survivor};
+use super::survivor::{Survivor, catch_journal_up, chain_point, given_back, holding, survivor};
 use crate::ambient::{Ambient, BootError, failed};
 use crate::archive::backup::write_branch;
 use crate::config::Config;

@@ -14,6 +14,7 @@ mod loss;
 mod plan;
 mod promotion;
 mod recover;
+mod survivor;
 mod values;
 
 pub use audit_history::AuditHistory;
@@ -23,7 +24,8 @@ pub use fold::Folded;
 pub use loss::{ChangeList, Loss, LostChange};
 pub use plan::{Point, Wish};
 pub use promotion::{promote, undo_promotion};
-pub use recover::{Holding, RecoverReport, inspect, recover};
+pub use recover::{RecoverReport, recover};
+pub use survivor::{Holding, inspect};
 
 use crate::ambient::{Ambient, BootError, failed};
 use crate::config::Config;

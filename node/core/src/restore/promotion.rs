@@ -4,7 +4,7 @@ use super::beginning::{Beginning, JOURNAL_PARTS, begin_over, fork_at, prepare, s
 use super::catch_up::CatchUp;
 use super::fold::reader;
 use super::plan::epoch_after;
-use super::recover::{Survivor, catch_journal_up, chain_point, check_believed, fold_log, holding};
+use super::survivor::{Survivor, catch_journal_up, chain_point, check_believed, fold_log, holding};
 use crate::ambient::Ambient;
 use crate::config::Config;
 use crate::engine::snapshots;
