@@ -37,7 +37,7 @@ pub const READ_NODES_LEVEL: u32 = ACL_LEVEL;
 pub enum MembersEvent {
     /// The cluster agreed that a node belongs to it, or that it votes from now on or no longer.
     MemberSeen { node: NodeName, seat: Seat },
-    /// The cluster agreed that a node does not belong to it any more. Its number is never used again.
+    /// The cluster agreed that a node does not belong to it any more. Only a node of an earlier epoch can use its number again.
     MemberLeft { node: NodeName },
     /// A node says what it understands.
     MemberAnnounced { node: NodeName, build: Build },
@@ -126,6 +126,8 @@ pub struct MembersState {
     pub(crate) level: u32,
     /// Members with the standby mark. Invariant: all of them are in `members`.
     pub(crate) marked_standbys: OrdSet<u64>,
+    /// Nodes that a recovery or a promotion left behind, and that have not been members since.
+    pub(crate) left_behind: OrdSet<u64>,
 }
 
 /// One piece of it in a snapshot.
@@ -137,6 +139,7 @@ pub enum MembersPiece {
     Announced(u64, Build),
     Level(u32),
     Standby(u64),
+    LeftBehind(u64),
 }
 
 impl MembersEvent {
@@ -223,6 +226,12 @@ impl MembersState {
         self.gone.contains(&node)
     }
 
+    /// Whether a node may join again under its id. It has never voted in this epoch, so it cannot contradict itself.
+    #[must_use]
+    pub fn may_rejoin(&self, node: u64) -> bool {
+        self.left_behind.contains(&node)
+    }
+
     /// Whether a node's commands are refused: it has left, or it is a read node that is not a member.
     #[must_use]
     pub fn is_excluded(&self, node: u64) -> bool {
@@ -272,6 +281,7 @@ impl MembersState {
             MembersEvent::MemberSeen { node, seat } => {
                 let node = number(node)?;
                 self.gone.remove(&node);
+                self.left_behind.remove(&node);
                 let announced = self.announced.remove(&node);
                 let known = self.members.get(&node);
                 let build = known.and_then(|member| member.build.clone()).or(announced);
@@ -322,6 +332,7 @@ impl MembersState {
             .chain(self.announced.iter().map(|(node, build)| MembersPiece::Announced(*node, build.clone())))
             .chain((self.level > 0).then_some(MembersPiece::Level(self.level)))
             .chain(self.marked_standbys.iter().copied().map(MembersPiece::Standby))
+            .chain(self.left_behind.iter().copied().map(MembersPiece::LeftBehind))
     }
 
     /// Takes in one piece of a snapshot.
@@ -331,6 +342,7 @@ impl MembersState {
             MembersPiece::Gone(node) => drop(self.gone.insert(node)),
             MembersPiece::Announced(node, build) => drop(self.announced.insert(node, build)),
             MembersPiece::Level(level) => self.level = level,
+            MembersPiece::LeftBehind(node) => drop(self.left_behind.insert(node)),
             MembersPiece::Standby(node) => drop(self.marked_standbys.insert(node)),
         }
     }

@@ -41,7 +41,10 @@ impl AdmittedPeers {
     }
 
     fn check(&self, peer: u64) -> Result<(), Status> {
-        if self.published.view().state.members().has_left(peer) {
+        let view = self.published.view();
+        // A node that has rejoined may lead before this one knows of its return. Replication refuses its old data by the epoch.
+        let may_lead = self.members.is_none() && view.state.members().may_rejoin(peer);
+        if view.state.members().has_left(peer) && !may_lead {
             if self.is_news(peer) {
                 tracing::warn!(peer, "refused a request from a node that was removed from the cluster: stop that node");
             }

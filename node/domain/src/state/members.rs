@@ -3,6 +3,7 @@
 use super::State;
 use crate::limits::READ_NODES_MAX;
 use crate::members::{MembersEvent, MembersState, READ_NODE_IDS, READ_NODES_LEVEL};
+use crate::operation::MAINTENANCE_LEVEL;
 use crate::record::At;
 use crate::rejection::Rejection;
 
@@ -22,12 +23,27 @@ impl State {
         self.members.add_rows(&mut self.digest);
     }
 
+    /// Lets the members that a recovery or a promotion has `lost` rejoin once.
+    pub(crate) fn leave_behind(&mut self, lost: &[u64], at: &At<'_>) {
+        if at.level < MAINTENANCE_LEVEL {
+            return;
+        }
+        self.members.subtract_rows(&mut self.digest);
+        for node in lost {
+            // The survivor may have missed a removal that the backup has.
+            if !READ_NODE_IDS.contains(node) && !self.members.has_left(*node) {
+                self.members.left_behind.insert(*node);
+            }
+        }
+        self.members.add_rows(&mut self.digest);
+    }
+
     /// Makes sure that a node may become a member under this number.
     pub(crate) fn check_number(&self, node: u64) -> Result<(), Rejection> {
         if READ_NODE_IDS.contains(&node) {
             return self.check_read_node_fits(node);
         }
-        if self.members.has_left(node) {
+        if self.members.has_left(node) && !self.members.may_rejoin(node) {
             let free = self.members.next_number();
             return Err(Rejection::invalid(format!(
                 "node {node} was removed from the cluster, and node ids cannot be reused; {free} is free"

@@ -30,6 +30,9 @@ impl State {
             self.rotation.pause_connections(&mut self.digest);
             self.areas.stores.pause_all(&mut self.digest);
         }
+        if let RecoveryEvent::Recovered(recovered) = event {
+            self.leave_behind(&recovered.lost, at);
+        }
         if let RecoveryEvent::VersionsReserved(reserved) = event {
             self.reserve_versions(reserved)?;
         }
