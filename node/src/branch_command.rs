@@ -1,8 +1,8 @@
-//! `holdfastd export-branch`.
+//! `holdfastd export-branch` and `holdfastd set-aside`: the offline steps of `holdfast cluster rejoin`.
 
 use crate::{Failure, failed, offline, runtime, say, usage};
 use node::boot::Ambient;
-use node::restore::export_branch;
+use node::restore::{OldNode, export_branch, set_aside};
 use std::path::PathBuf;
 
 #[derive(clap::Args)]
@@ -14,8 +14,11 @@ pub(crate) struct ExportBranch {
     #[arg(long, value_name = "FILE")]
     succession: PathBuf,
     /// A replaced epoch, and the record after which its export begins (repeatable)
-    #[arg(long = "after", value_name = "EPOCH=RECORD", value_parser = parse_fork, required = true)]
+    #[arg(long = "after", value_name = "EPOCH=RECORD", value_parser = parse_fork, required_unless_present = "or_fence")]
     forks: Vec<(u32, u64)>,
+    /// If --after does not name the node's epoch, only fence the node
+    #[arg(long)]
+    or_fence: bool,
     /// An existing directory for the encrypted files
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
@@ -32,9 +35,30 @@ impl ExportBranch {
         let succession = std::fs::read(&self.succession);
         let succession = succession.map_err(|error| usage(format!("--succession {}: {error}", self.succession.display())))?;
         let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
-        let exported = export_branch(&config, &ambient, texts, (&succession, &self.forks), &self.out);
+        let exported = export_branch(&config, &ambient, texts, (&succession, &self.forks, !self.or_fence), &self.out);
         let branch = runtime()?.block_on(exported).map_err(failed)?;
         say(&serde_json::json!({ "node": branch.node, "epoch": branch.epoch, "last": branch.head.revision.0 }).to_string());
+        Ok(())
+    }
+}
+
+#[derive(clap::Args)]
+pub(crate) struct SetAside {
+    /// The node's settings file (holdfast.toml)
+    #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
+    config: PathBuf,
+    /// The epoch that the node joins; without it, the node is only described
+    #[arg(long)]
+    epoch: Option<u32>,
+}
+
+impl SetAside {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let (config, _) = offline(&self.config, false)?;
+        if let Some(epoch) = self.epoch {
+            set_aside(&config, &*Ambient::real().disk, epoch).map_err(failed)?;
+        }
+        say(&serde_json::to_string(&OldNode::of(&config)).map_err(failed)?);
         Ok(())
     }
 }

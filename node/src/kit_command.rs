@@ -21,7 +21,9 @@ pub(crate) const RESTORE_STEPS: &str = "First create new nodes from a directory 
 Use node ids that the old cluster never had. This prints the restore command:
 
   holdfastd kit --out new --around SEAL_DIRECTORY \\
-    --node id=11,zone=a,client=10.0.0.1:7100,peer=10.0.0.1:7200";
+    --node id=11,zone=a,client=10.0.0.1:7100,peer=10.0.0.1:7200
+
+Add --like OLD_KIT to keep the CA and the settings.";
 
 // The flags for automatic renewal and for the CA.
 #[derive(clap::Args)]
@@ -43,11 +45,17 @@ fn parse_step(text: &str) -> Result<CaStep, &'static str> {
         .ok_or("use prepare, switch or finish")
 }
 
-pub(crate) fn make_kit(out: &Path, nodes: &[NodePlan], add: bool, around: Option<&Path>, seal: KitSeal) -> Result<(), Failure> {
+pub(crate) fn make_kit(
+    out: &Path,
+    nodes: &[NodePlan],
+    add: bool,
+    around: Option<(&Path, Option<&Path>)>,
+    seal: KitSeal,
+) -> Result<(), Failure> {
     if add {
         nodes.iter().try_for_each(|node| kit::add_node(out, node)).map_err(failed)?;
-    } else if let Some(seal) = around {
-        kit::create_around(out, nodes, seal, &*Ambient::real().entropy).map_err(failed)?;
+    } else if let Some((seal, like)) = around {
+        kit::create_around(out, nodes, seal, like, &*Ambient::real().entropy).map_err(failed)?;
         say_how_to_restore(out, nodes);
     } else if seal == KitSeal::KeyFile {
         kit::create(out, nodes).map_err(failed)?;
@@ -79,10 +87,8 @@ fn say_how_to_restore(out: &Path, nodes: &[NodePlan]) {
     let unseal = if home.join("seal.key").exists() { "" } else { " With unseal shares or a passphrase, add --unseal-stdin." };
     let (home, out) = (home.display(), out.display());
     say(&format!("# Restore before you start a node. The node ids must be new to the old cluster.{unseal}"));
-    say("# BACKUPS is the location of the snapshots. Omit --test-copy to replace the old cluster.");
-    say(&format!(
-        "holdfastd restore --config {home}/holdfast.toml --kit {out} --token-file {out}/root-token --from BACKUPS --test-copy"
-    ));
+    say("# BACKUPS is the location of the snapshots.");
+    say(&format!("holdfastd restore --config {home}/holdfast.toml --kit {out} --token-file {out}/root-token --from BACKUPS"));
 }
 
 pub(crate) fn renew_kit(out: &Path, ids: &[u64], names: &[String], automatic: Option<bool>) -> Result<(), Failure> {

@@ -2,6 +2,7 @@
 
 mod branch_command;
 mod kit_command;
+mod restore_command;
 mod unfence_command;
 
 use clap::{Parser, Subcommand};
@@ -13,8 +14,7 @@ use node::dev::{DevCluster, DevOptions};
 use node::kit::{self, NodePlan};
 use node::logging::Outlet;
 use node::members::moved;
-use node::restore::{self, Holding, Point, Wish};
-use node::restore_summary::describe;
+use node::restore;
 use node::run::{ServerError, run_again, serve};
 use node::service_manager::ServiceManager;
 use node::signals::{self, asked_to_stop};
@@ -96,6 +96,9 @@ enum Subcommands {
         /// Create new nodes for the seal.json (and seal.key) in this directory, to restore a lost cluster on them
         #[arg(long, value_name = "DIR", conflicts_with_all = ["add", "seal"], requires = "nodes")]
         around: Option<PathBuf>,
+        /// With --around: keep the CA, the settings and the certificate names of this earlier kit
+        #[arg(long, value_name = "KIT", requires = "around", conflicts_with_all = ["add", "seal", "renew", "read_nodes", "replace_ca"])]
+        like: Option<PathBuf>,
         /// How the nodes are unsealed: by a key file on each node, or not set up yet (`holdfast operator init` generates the keys)
         #[arg(long, value_enum, default_value_t = KitSeal::KeyFile, conflicts_with = "add")]
         seal: KitSeal,
@@ -139,82 +142,18 @@ enum Subcommands {
         #[arg(long)]
         unseal_stdin: bool,
     },
-    /// Recover from permanent quorum loss with this node alone; data that it does not have is lost
-    Recover {
-        /// Settings file of the most up-to-date surviving node (see holdfastd inspect)
-        #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
-        config: PathBuf,
-        /// Confirm that you accept possible data loss; without this flag nothing is changed
-        #[arg(long, required = true)]
-        i_accept_loss: bool,
-        /// A new, empty node to add as a member (repeatable); more can join later
-        #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
-        nodes: Vec<NodePlan>,
-        /// Output of `holdfastd inspect` on another surviving node; recovery is refused if that one is newer (repeatable)
-        #[arg(long = "survivor", value_name = "FILE")]
-        survivors: Vec<PathBuf>,
-        /// Read unseal shares or the passphrase from standard input, one per line
-        #[arg(long)]
-        unseal_stdin: bool,
-    },
+    /// Recover from permanent quorum loss with this node alone; data that neither it nor the backup has is lost
+    Recover(restore_command::Recover),
     /// Fence a stopped node of an old primary and export its last audit records; `holdfast cluster standby failback` runs this
     ExportBranch(branch_command::ExportBranch),
     /// Undo a wrong fence: revoke the epoch that superseded this cluster. Stop the other cluster first
     Unfence(unfence_command::Unfence),
+    /// Move a fenced node's data aside; `holdfast cluster rejoin` runs this
+    #[command(hide = true)]
+    SetAside(branch_command::SetAside),
     /// Restore a lost cluster from its snapshots, starting with this node, whose data directory must be empty
     #[command(after_help = kit_command::RESTORE_STEPS)]
-    Restore {
-        /// Settings of the node, with the cluster's old seal file
-        #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
-        config: PathBuf,
-        /// Where the snapshots are: a directory, or an s3://, gs:// or az:// URL
-        #[arg(long)]
-        from: String,
-        /// Restore to this journal record (default: the newest)
-        #[arg(long, conflicts_with = "at_time")]
-        at_revision: Option<u64>,
-        /// Restore to this point in time, such as 2026-11-22T10:00:00Z
-        #[arg(long)]
-        at_time: Option<String>,
-        /// Restore the snapshot with this name
-        #[arg(long, conflicts_with_all = ["at_revision", "at_time"])]
-        name: Option<String>,
-        /// Another node of the new cluster, an empty one: id=5,zone=b,client=10.0.0.5:7100,peer=10.0.0.5:7200 (repeatable)
-        #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
-        nodes: Vec<NodePlan>,
-        /// A kit whose nodes with this node's id or higher become the members
-        #[arg(long)]
-        kit: Option<PathBuf>,
-        /// File to create for the new root token (default: root-token beside the settings file)
-        #[arg(long)]
-        token_file: Option<PathBuf>,
-        /// Check everything and show what would be restored, without writing anything
-        #[arg(long)]
-        dry_run: bool,
-        /// Restore a test copy beside the live cluster: it changes no database, store or backup, and sends no alerts or audit streams
-        #[arg(long, visible_alias = "without-sinks")]
-        test_copy: bool,
-        /// Restore this timeline (default: the live one). Needed when the snapshots fork
-        #[arg(long, conflicts_with = "name")]
-        epoch: Option<u32>,
-        /// Do not reapply the revocations and destructions that followed the restore point
-        #[arg(long)]
-        no_reapply: bool,
-        /// Read unseal shares or the passphrase from standard input, one per line
-        #[arg(long)]
-        unseal_stdin: bool,
-        /// Print the result as JSON
-        #[arg(long)]
-        json: bool,
-    },
-}
-
-/// As of when to restore.
-fn parse_point(at_revision: Option<u64>, at_time: Option<&str>) -> Result<Point, Failure> {
-    let Some(time) = at_time else { return Ok(at_revision.map_or(Point::Newest, Point::Revision)) };
-    let time: jiff::Timestamp =
-        time.parse().map_err(|_| usage(format!("invalid --at-time {time:?}: write it as 2026-11-22T10:00:00Z")))?;
-    Ok(Point::Time(u64::try_from(time.as_microsecond()).unwrap_or(0)))
+    Restore(restore_command::Restore),
 }
 
 /// What a kit has to unseal its nodes with.
@@ -248,40 +187,19 @@ fn main() -> ExitCode {
         Subcommands::Kit { out, renew: true, ids, names, lifecycle, .. } => renew_kit(&out, &ids, &names, lifecycle.auto_renew),
         Subcommands::Kit { out, lifecycle: Lifecycle { replace_ca: Some(step), .. }, .. } => kit_command::replace_ca(&out, step),
         Subcommands::Kit { out, read_nodes: true, names, .. } => add_read_nodes(&out, &names),
-        Subcommands::Kit { out, nodes, port, add, around, seal, names, .. } => {
+        Subcommands::Kit { out, nodes, port, add, around, like, seal, names, .. } => {
             let nodes = if nodes.is_empty() { NodePlan::local(3, port) } else { nodes };
             let ids: Vec<u64> = nodes.iter().map(|node| node.id).collect();
-            let made = make_kit(&out, &nodes, add, around.as_deref(), seal);
+            let made = make_kit(&out, &nodes, add, around.as_deref().map(|around| (around, like.as_deref())), seal);
             made.and_then(|()| kit::add_names(&out, &ids, &names).map_err(failed))
         }
         Subcommands::Check { config, set, offline } => check(&config, &set, offline),
         Subcommands::Moved { config, nodes } => tell_moved(&config, nodes),
         Subcommands::SealKey { config, seal_file } => show_seal_key(&config, seal_file),
         Subcommands::Inspect { config, unseal_stdin } => inspect(&config, unseal_stdin),
-        Subcommands::Recover { config, nodes, survivors, unseal_stdin, i_accept_loss: _ } => {
-            recover(&config, &nodes, &survivors, unseal_stdin)
-        }
-        Subcommands::Restore {
-            config,
-            from,
-            at_revision,
-            at_time,
-            name,
-            nodes,
-            kit,
-            token_file,
-            dry_run,
-            test_copy,
-            epoch,
-            no_reapply,
-            unseal_stdin,
-            json,
-        } => parse_point(at_revision, at_time.as_deref()).and_then(|at| {
-            let beside = || config.with_file_name("root-token");
-            let token_file = token_file.unwrap_or_else(beside);
-            let wish = Wish { from, at, name, others: nodes, kit, token_file, dry_run, test_copy, epoch, reapply: !no_reapply };
-            run_restore(&config, &wish, unseal_stdin, json)
-        }),
+        Subcommands::Recover(command) => command.run(),
+        Subcommands::Restore(command) => command.run(),
+        Subcommands::SetAside(command) => command.run(),
     };
     node::logging::end(done.as_ref().err().map(|failure| failure.what.as_str()));
     done.map_or_else(|failure| ExitCode::from(failure.code), |()| ExitCode::SUCCESS)
@@ -427,45 +345,6 @@ fn inspect(path: &Path, unseal_stdin: bool) -> Result<(), Failure> {
     let ambient = Ambient::real();
     let holding = runtime()?.block_on(restore::inspect(&config, &ambient, texts)).map_err(failed)?;
     say(&serde_json::to_string_pretty(&holding).map_err(failed)?);
-    Ok(())
-}
-
-fn recover(path: &Path, nodes: &[NodePlan], survivors: &[PathBuf], unseal_stdin: bool) -> Result<(), Failure> {
-    let survivors = survivors.iter().map(|file| read_holding(file)).collect::<Result<Vec<Holding>, Failure>>()?;
-    let (config, texts) = offline(path, unseal_stdin)?;
-    let ambient = Ambient::real();
-    let mut progress = |_: &str, _: u64, _: u64| ();
-    let recovered = restore::recover(&config, &ambient, texts, (nodes, &survivors), &mut progress);
-    let report = runtime()?.block_on(recovered).map_err(failed)?;
-    say(&serde_json::to_string_pretty(&report).map_err(failed)?);
-    Ok(())
-}
-
-fn read_holding(file: &Path) -> Result<Holding, Failure> {
-    let bytes = std::fs::read(file).map_err(|error| usage(format!("--survivor {}: {error}", file.display())))?;
-    serde_json::from_slice(&bytes)
-        .map_err(|error| usage(format!("--survivor {} is not from holdfastd inspect: {error}", file.display())))
-}
-
-fn run_restore(path: &Path, wish: &Wish, unseal_stdin: bool, json: bool) -> Result<(), Failure> {
-    let (config, texts) = offline(path, unseal_stdin)?;
-    let started = std::time::Instant::now();
-    let mut last = (String::new(), 0);
-    let mut progress = |doing: &str, done: u64, total: u64| {
-        let percent = done.saturating_mul(100) / total.max(1);
-        if (last.0.as_str(), last.1) != (doing, percent / 10) {
-            last = (doing.to_owned(), percent / 10);
-            let _ = writeln!(std::io::stderr(), "{doing}: {percent} %");
-        }
-    };
-    let ambient = Ambient::real();
-    let restored = restore::restore(&config, &ambient, texts, wish, &mut progress);
-    let report = runtime()?.block_on(restored).map_err(failed)?;
-    if json {
-        say(&serde_json::to_string_pretty(&report).map_err(failed)?);
-    } else {
-        say(&describe(&report, started.elapsed().as_secs_f64()));
-    }
     Ok(())
 }
 

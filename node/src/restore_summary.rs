@@ -52,17 +52,21 @@ pub fn describe(report: &RestoreReport, seconds: f64) -> String {
     text
 }
 
+/// Why the result is a test copy although none was asked for, and how to get a live cluster.
+pub fn activation(live_owner: &str) -> String {
+    format!(
+        "the result is a test copy, because a running cluster owns the backup location: {live_owner}. To activate it and fence that \
+         cluster, run this command again with --take-over (see operate/region-loss.md#activate-a-test-copy)"
+    )
+}
+
 fn role(report: &RestoreReport) -> Vec<String> {
     if report.role == TimelineRole::TestCopy.word() {
-        return vec![
-            "this is a test copy: it changes no database, store or backup, and sends no alerts or audit streams".to_owned(),
-        ];
+        let limits = "this is a test copy: it changes no database, store or backup, and sends no alerts or audit streams";
+        return std::iter::once(limits.to_owned()).chain(report.live_owner.as_deref().map(activation)).collect();
     }
-    let mut lines = vec![
-        "this cluster replaces the old one; for a trial, restore with --test-copy instead".to_owned(),
-        "old nodes that still run stop by themselves only if both clusters have the same backup.to; otherwise you must stop them"
-            .to_owned(),
-    ];
+    let mut lines = vec!["this cluster replaces the old one: keep the old nodes stopped".to_owned()];
+    lines.extend(report.warnings.iter().map(|warning| format!("warning: {warning}")));
     if report.paused > 0 {
         lines.push(format!("{} connections and stores are paused until `holdfast connection check` or `holdfast store check`; {} dynamic database \
              users are then dropped", report.paused, report.leases_ended));

@@ -37,7 +37,7 @@ impl Feature for Branches {
     }
 
     fn indicators(&self, state: &State, _now: Stamp) -> Vec<Indicator> {
-        let text = "the old primary may still run: use `holdfast cluster standby failback` on its machines, or close its branch";
+        let text = "the old primary may still run: use `holdfast cluster rejoin` on its machines, or close its branch";
         let is_open = state.recovery().failbacks().iter().any(|failback| failback.ended().is_none());
         is_open.then(|| warn("failback", text.to_owned())).into_iter().collect()
     }

@@ -28,6 +28,9 @@ use storage::{DataDirLock, Identity, Owner, PageCache, Recovered};
 use storage_crypto::key::Key;
 use storage_crypto::signing::Signer;
 
+/// A file in the data directory of a node that rejoins: the only epoch that it accepts while it is empty.
+pub(crate) const PINNED_EPOCH: &str = "rejoined-epoch";
+
 /// What belongs to this node before it talks to anybody.
 pub struct Local {
     pub(crate) identity: Identity,
@@ -166,6 +169,11 @@ fn restored(
     })
 }
 
+/// The epoch in [`PINNED_EPOCH`], or 0 for any.
+pub(crate) fn pinned_epoch(data: &Path) -> u32 {
+    std::fs::read_to_string(data.join(PINNED_EPOCH)).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
+}
+
 pub fn open_stores(config: &Config, ambient: &Ambient, local: &Local, rescue: &Rescue) -> Result<Opened, BootError> {
     let data = &config.node.data;
     crate::unfinished::check_finished(data).map_err(failed("open the data directory"))?;
@@ -203,7 +211,8 @@ pub fn open_stores(config: &Config, ambient: &Ambient, local: &Local, rescue: &R
     crate::level::check_level(&ambient.build, view.state.members().level()).map_err(failed("read the state"))?;
     local.sealing.learn(&view.state);
     local.sealing.check(&view).map_err(failed("unseal"))?;
-    let epoch = Epoch::new(if view.state.revision().0 == 0 && wal.last().is_none() { 0 } else { view.state.epoch() });
+    let epoch =
+        Epoch::new(if view.state.revision().0 == 0 && wal.last().is_none() { pinned_epoch(data) } else { view.state.epoch() });
     let published = Arc::new(Published::new(view.clone()));
     let sealing = local.sealing.clone();
     let behind = (journal.clone(), values.clone(), materializer.clone(), snapshots.clone());

@@ -213,7 +213,9 @@ impl Conduit {
             0 if raft::is_read_node(self.replica.id()) => "this read node has not joined its cluster yet; see its log".to_owned(),
             0 => "this node has not joined a cluster yet; start the first node of the kit, which initializes the cluster"
                 .to_owned(),
-            voters => format!("this node reaches no majority of the {voters} voters; start those that are down"),
+            voters => format!(
+                "this node reaches no majority of the {voters} voters; start those that are down, or see operate/region-loss.md"
+            ),
         }
     }
 

@@ -6,7 +6,7 @@ use storage::Disk;
 use storage_backup::{Revocation, Succession};
 
 /// A line with the reason, and one with the revocation that would undo the fence. Release 0.3.0 wrote only the first.
-const MARKER: &str = "superseded";
+pub(crate) const MARKER: &str = "superseded";
 /// The revoked epochs, one on each line.
 const REVOKED: &str = "revoked-epochs";
 /// Exists from the end of a fence until the journal has a record of it.

@@ -9,7 +9,7 @@ mod peers;
 mod unfence;
 
 pub use crate::backups::Takeover;
-pub(crate) use marker::write_marker;
+pub(crate) use marker::{MARKER, write_marker};
 pub use marker::{Marker, check_marker, revoked_epochs};
 pub use peers::{Announcer, signed_succession, timelines_service};
 pub use unfence::{Unfenced, unfence, wait_until_unfenced};

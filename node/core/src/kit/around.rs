@@ -1,8 +1,11 @@
-//! A kit for new nodes of a cluster of which only the seal is left: a new authority, new certificates, the old seal.
+//! A kit for new nodes of a cluster that is restored: new certificates and the old seal, and optionally the old CA and settings.
 
+use super::adding::{alike, all_settings};
+use super::issuing::{add_names, issuer_of, names_in};
+use super::node_config::settings;
 use super::{
-    Keys, KitError, NodePlan, check, client_settings, lay_out, make_directory, node_directory, read, seal_node, write_authority,
-    write_private, write_public,
+    Keys, KitError, NodePlan, check, client_settings, lay_out, lay_out_with, make_directory, node_directory, read, seal_node,
+    write_authority, write_private, write_public,
 };
 use std::path::Path;
 use storage_crypto::entropy::Entropy;
@@ -11,11 +14,17 @@ use storage_crypto::seal_key::SealKey;
 use zeroize::Zeroizing;
 
 /// Lays out `directory` for `nodes` around the `seal.json` in `seal`, and the `seal.key` beside it where there is one. Nothing in it founds
-/// a cluster: one of the nodes is restored, the others follow it.
+/// a cluster: one of the nodes is restored, the others follow it. They get the CA and the settings of the kit `like`, if one is given.
 ///
 /// # Errors
 /// When the directory is not empty, the plan does not make sense, or the seal does not open.
-pub fn create_around(directory: &Path, nodes: &[NodePlan], seal: &Path, entropy: &dyn Entropy) -> Result<(), KitError> {
+pub fn create_around(
+    directory: &Path,
+    nodes: &[NodePlan],
+    seal: &Path,
+    like: Option<&Path>,
+    entropy: &dyn Entropy,
+) -> Result<(), KitError> {
     check(nodes)?;
     let seal_file = read(seal.join("seal.json"))?;
     let unusable = |error: SealFileError| KitError::Plan(format!("the seal in {}: {error}", seal.display()));
@@ -30,11 +39,12 @@ pub fn create_around(directory: &Path, nodes: &[NodePlan], seal: &Path, entropy:
             file.open(&key).map_err(unusable)
         })
         .transpose()?;
-    make_directory(directory)?;
-    let authority = write_authority(directory)?;
+    match like {
+        Some(earlier) => lay_out_like(directory, nodes, earlier)?,
+        None => lay_out_new(directory, nodes)?,
+    }
     write_public(&directory.join("client.toml"), client_settings(nodes, "token_file = \"root-token\"\n").as_bytes())?;
     for node in nodes {
-        lay_out(directory, node, &authority, &authority.as_ref().pem())?;
         match (&seal_text, &ring) {
             (Some(seal_text), Some(ring)) => {
                 let (cluster, identity_key) = (file.cluster(), ring.identity());
@@ -52,6 +62,28 @@ pub fn create_around(directory: &Path, nodes: &[NodePlan], seal: &Path, entropy:
     Ok(())
 }
 
+fn lay_out_new(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitError> {
+    make_directory(directory)?;
+    let authority = write_authority(directory)?;
+    nodes.iter().try_for_each(|node| lay_out(directory, node, &authority, &authority.as_ref().pem()))
+}
+
+fn lay_out_like(directory: &Path, nodes: &[NodePlan], earlier: &Path) -> Result<(), KitError> {
+    let ((issuer, ca_pem), old) = (issuer_of(earlier)?, all_settings(earlier));
+    let first = old.first().ok_or_else(|| KitError::Plan(format!("{} has no readable node settings", earlier.display())))?;
+    make_directory(directory)?;
+    write_public(&directory.join("ca.pem"), ca_pem.as_bytes())?;
+    write_private(&directory.join("ca.key"), &Zeroizing::new(read(earlier.join("ca.key"))?))?;
+    for node in nodes {
+        let model = old.iter().find(|config| config.member().client_address == node.client).unwrap_or(first);
+        lay_out_with(directory, node, &issuer, &ca_pem, &alike(settings(node), model.clone()))?;
+        // Clients may use a load balancer's name, or that of the old machine.
+        let names = names_in(&node_directory(earlier, model.node.id).join("tls/client.pem"))?;
+        add_names(directory, &[node.id], &names)?;
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -64,7 +96,7 @@ mod tests {
         let (old, new) = (directory.path().join("old"), directory.path().join("new"));
         super::super::create(&old, &NodePlan::local(1, 7000)).unwrap();
         let plan = NodePlan { id: 7, ..NodePlan::local(1, 7000).remove(0) };
-        create_around(&new, &[plan], &node_directory(&old, 1), &OsEntropy).unwrap();
+        create_around(&new, &[plan], &node_directory(&old, 1), None, &OsEntropy).unwrap();
         let home = node_directory(&new, 7);
         assert_eq!(std::fs::read(home.join("seal.json")).unwrap(), std::fs::read(old.join("node1/seal.json")).unwrap());
         assert!(Identity::exists(&RealDisk, &home.join("data")).unwrap());

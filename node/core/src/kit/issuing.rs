@@ -203,7 +203,7 @@ pub(super) fn nodes_of(directory: &Path) -> Result<Vec<u64>, KitError> {
 }
 
 /// The names that a certificate is for.
-fn names_in(path: &Path) -> Result<Vec<String>, KitError> {
+pub(super) fn names_in(path: &Path) -> Result<Vec<String>, KitError> {
     let unread = |why: &dyn std::fmt::Display| KitError::Plan(format!("{}: {why}", path.display()));
     let text = read(path.to_owned())?;
     let pem = Pem::iter_from_buffer(&text).next().ok_or_else(|| unread(&"there is no certificate in it"))?;

@@ -30,13 +30,13 @@ use storage_crypto::entropy::random;
 /// Where a recovery writes the snapshot that is to be.
 const NEXT_SNAPSHOTS: &str = "snapshots.next";
 /// How the directory starts that holds what a recovery replaced.
-const ASIDE: &str = "before-epoch-";
+pub(super) const ASIDE: &str = "before-epoch-";
 /// What a recovery replaces, in this order.
 const REPLACED: [&str; 2] = ["snapshots", "wal"];
 /// What a promoted standby also sets aside, if it has records that the new epoch lacks.
 pub(super) const JOURNAL_PARTS: [&str; 2] = ["journal", "index"];
 /// Parts of a data directory that a node that never ran does not have.
-const PARTS: [&str; 4] = ["wal", "journal", "snapshots", "state"];
+pub(super) const PARTS: [&str; 5] = ["wal", "journal", "snapshots", "state", "index"];
 /// Values between two words about progress.
 const PROGRESS_VALUES: u64 = 4096;
 
@@ -91,11 +91,15 @@ pub(super) fn check_empty(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Keeps the node from starting until [`begin`] has ended.
+pub(super) fn mark_restoring(disk: &dyn Disk, data: &Path) -> io::Result<()> {
+    storage::disk::replace(disk, &data.join(RESTORING), b"a restore writes here\n")
+}
+
 /// Writes it all. Until the marker goes, as the last step, the node does not start. Says how many values of the state were gone.
 pub(super) fn begin(beginning: &Beginning<'_>, folded: Folded, progress: Progress<'_>) -> io::Result<u64> {
     let data = &beginning.config.node.data;
     let disk = &*beginning.ambient.disk;
-    storage::disk::replace(disk, &data.join(RESTORING), b"a restore writes here\n")?;
     for part in PARTS {
         remove(&data.join(part))?;
     }
@@ -107,16 +111,16 @@ pub(super) fn begin(beginning: &Beginning<'_>, folded: Folded, progress: Progres
     Ok(gone.len() as u64)
 }
 
-/// As [`begin`], over the data of a node that goes on: its journal stays, its snapshots and log are set aside, in a directory beside them.
+/// As [`begin`], over the data of a node that goes on: its snapshots, its log and `more` are set aside, in a directory beside them.
 /// The old parts move only when the new snapshot is whole, and move back where this was cut short ([`undo`]).
-pub(super) fn begin_over(beginning: &Beginning<'_>, folded: Folded, progress: Progress<'_>) -> io::Result<()> {
+pub(super) fn begin_over(beginning: &Beginning<'_>, folded: Folded, more: &[&str], progress: Progress<'_>) -> io::Result<()> {
     let data = &beginning.config.node.data;
     let disk = &*beginning.ambient.disk;
     let next = prepare(disk, data, beginning.epoch)?;
     let state = folded.standing.state.in_epoch(beginning.epoch);
     let gone = write_snapshot(beginning, &next, folded, &state, progress)?;
     let first = codec::encode(Kind::Batch, &first_batch(beginning, &state, &gone)?);
-    swap(disk, data, beginning.epoch, &[], || write_log(beginning, first))
+    swap(disk, data, beginning.epoch, more, || write_log(beginning, first))
 }
 
 /// Marks the data directory as unfinished, and returns an empty directory for the snapshot of the new epoch.
@@ -173,6 +177,7 @@ pub(super) fn undo(disk: &dyn Disk, data: &Path) -> io::Result<()> {
         disk.rename(&aside.join(part), &data.join(part))?;
     }
     remove(&data.join(NEXT_SNAPSHOTS))?;
+    remove(&data.join("state"))?;
     if aside.exists() {
         remove(&aside)?;
     }

@@ -13,6 +13,7 @@ use storage_backup::Succession;
 use zeroize::Zeroizing;
 
 /// Fences a stopped node, and writes its branch into the directory `out`. `forks` has, for each replaced epoch, the record after which to begin.
+/// A restore or a recovery keeps no branch. A node that one of those replaced is only fenced, or refused if the caller `needs_branch`.
 ///
 /// # Errors
 /// When the node runs, is not superseded by `succession`, or lacks some of the records.
@@ -20,11 +21,11 @@ pub async fn export_branch(
     config: &Config,
     ambient: &Ambient,
     texts: Vec<Zeroizing<String>>,
-    (succession, forks): (&[u8], &[(u32, u64)]),
+    (succession, forks, needs_branch): (&[u8], &[(u32, u64)], bool),
     out: &Path,
 ) -> Result<Branch, BootError> {
     let exported = survivor(config, ambient, texts).await.and_then(|survivor| {
-        let exported = export(config, ambient, &survivor, (succession, forks), out);
+        let exported = export(config, ambient, &survivor, (succession, forks, needs_branch), out);
         survivor.wal.close();
         exported.map_err(failed("export this node's last audit records"))
     });
@@ -35,15 +36,17 @@ fn export(
     config: &Config,
     ambient: &Ambient,
     survivor: &Survivor,
-    (succession, forks): (&[u8], &[(u32, u64)]),
+    (succession, forks, needs_branch): (&[u8], &[(u32, u64)], bool),
     out: &Path,
 ) -> io::Result<Branch> {
     let (held, Survivor { local, wal, folded, .. }) = (holding(config, ambient, survivor)?, survivor);
     let (node, epoch, signer) = (held.node, held.epoch, local.sealing.signer().public().to_string());
     let successor = Succession::parse(succession).filter(|record| record.signer == signer && record.supersedes.contains(&epoch));
-    let Some((successor, (_, after))) = successor.zip(forks.iter().find(|(replaced, _)| *replaced == epoch)) else {
+    let after = forks.iter().find(|(replaced, _)| *replaced == epoch).map(|(_, after)| *after);
+    let Some(successor) = successor.filter(|_| after.is_some() || !needs_branch) else {
         return Err(io::Error::other(format!(
-            "node {node} has data of epoch {epoch}, which no promotion of that cluster has replaced"
+            "node {node} has data of epoch {epoch}, which no {} of that cluster has replaced",
+            if needs_branch { "promotion" } else { "timeline" }
         )));
     };
     if successor.promoted.contains(&node) {
@@ -51,16 +54,19 @@ fn export(
     }
     // The branch is complete only if this log never grows again.
     crate::fencing::write_marker(&*ambient.disk, &config.node.data, epoch, &successor)?;
-    catch_journal_up(config, ambient, local, wal, folded, &[])?;
     let branch = Branch {
         epoch,
         node,
         log_end: (held.last_term, raft::timeline::read_position(&survivor.position)?.leader, held.last_index),
         voters: held.voters,
-        after: Revision(held.revision.min(*after)),
+        after: Revision(held.revision.min(after.unwrap_or(u64::MAX))),
         head: chain_point(&folded.standing),
         stamp: folded.standing.state.stamp(),
     };
+    if after.is_none() {
+        return Ok(branch);
+    }
+    catch_journal_up(config, ambient, local, wal, folded, &[])?;
     let journal = open_journal(config, ambient, local).map_err(io::Error::other)?;
     let written = write_branch(&journal, &branch, (&local.identity_key, &local.sealing), out);
     journal.close();

@@ -1,133 +1,189 @@
-//! Brings a standby up to the backup location before it takes over.
+//! Brings a standby or a survivor up to the backup location before it takes over.
 //!
-//! A primary that has lost its standbys goes on, and may still reach the location. Its incremental snapshots then hold what the standbys lack,
-//! such as a password that it has already set in a database.
+//! A cluster that has lost a node goes on, and may still reach the location. Its incremental snapshots then hold what that node lacks, such as
+//! a password that it has already set in a database.
 
 use super::choose::{Trusted, list, open_store};
 use super::fold::{Folded, reader};
-use super::loss::{self, Reapply, Sources};
-use crate::ambient::Ambient;
+use super::loss::Sources;
+use super::planner::Alternatives;
 use crate::backups::Place;
-use crate::engine::Sealing;
 use crate::engine::standing::{Standing, values_in};
+use crate::engine::{Sealing, View};
 use crate::failover::SURVEY_TIMEOUT;
-use crate::opening::Local;
-use node_domain::{Batch, Event};
+use crate::seal::Unsealed;
+use node_domain::Batch;
 use proto_record::codec::{self, Kind};
 use std::error::Error;
 use std::io;
-use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
-use storage::SnapshotReader;
+use storage::{Disk, RealDisk, SnapshotReader};
 use storage_backup::{BackupSet, Entry, EntryKind, Store};
 use storage_crypto::hex;
+use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-/// How long a location that has answered at first may delay the promotion.
+/// How long a location that has answered at first may delay the takeover.
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// The same for the preview of a promotion, which has to fit into one request.
+const PREVIEW_TIMEOUT: Duration = Duration::from_secs(4);
 /// A primary that still runs merges its files, so the location may have to be listed again.
 const LISTINGS_MAX: usize = 3;
 
-/// The snapshots of the old primary, as their manifests describe them.
-pub struct BackupListing(Vec<Entry>);
+/// What catching up has found in the backup location.
+#[derive(Default)]
+pub struct BackupSurvey {
+    entries: Vec<Entry>,
+    /// The files that could not be used.
+    unusable: Vec<String>,
+    problems: Vec<String>,
+}
 
-impl BackupListing {
-    /// Empty if the location does not answer in time.
-    pub async fn read(place: &Place, sealing: &Sealing, epoch: u32) -> BackupListing {
-        let listed = async { files_of(&place.store().await.ok()?, sealing, epoch).await.ok() };
-        BackupListing(timeout(SURVEY_TIMEOUT, listed).await.ok().flatten().map(|files| files.entries).unwrap_or_default())
+impl BackupSurvey {
+    /// A dry run of the catching up, from a running standby's state. Files that it does not reach are judged by their manifests.
+    pub async fn preview(place: &Place, sealing: Arc<Sealing>, view: &View) -> io::Result<BackupSurvey> {
+        let (place, state) = (place.setting().map(str::to_owned), &view.state);
+        let standing = Standing { state: state.in_epoch(state.recovery().started_epoch()), chain: view.chain };
+        let surveyed = tokio::task::spawn_blocking(move || -> io::Result<BackupSurvey> {
+            let standbys = standing.state.members().standbys().collect();
+            let mut catch_up = CatchUp::new(&RealDisk, &sealing, standbys, &standing)?;
+            let is_finished = Handle::current().block_on(catch_up.read_within(place.as_deref(), PREVIEW_TIMEOUT));
+            if !is_finished {
+                catch_up
+                    .survey
+                    .problems
+                    .push("the backup's files could not all be checked in the time of one request".to_owned());
+            }
+            Ok(catch_up.survey)
+        });
+        surveyed.await.map_err(io::Error::other)?
     }
 
-    /// The newest record in any file, or 0.
-    pub fn newest(&self) -> u64 {
-        self.0.iter().map(|entry| entry.revision).max().unwrap_or(0)
-    }
-
-    /// Number and time of the newest saved record that a standby at `revision` has, or reaches through incremental snapshots.
+    /// Number and time of the newest saved record that a node at `revision` has, or reaches through incremental snapshots.
     pub fn usable_from(&self, revision: u64) -> Option<(u64, u64)> {
-        let reached =
-            increments(&self.0).into_iter().fold(revision, |at, entry| if continues(entry, at) { entry.revision } else { at });
-        self.0.iter().filter(|entry| entry.revision <= reached).map(|entry| (entry.revision, entry.stamp_us)).max()
+        let usable = increments(&self.entries).into_iter().filter(|entry| !self.unusable.contains(&entry.file));
+        let reached = usable.fold(revision, |at, entry| if continues(entry, at) { entry.revision } else { at });
+        self.entries.iter().filter(|entry| entry.revision <= reached).map(|entry| (entry.revision, entry.stamp_us)).max()
+    }
+
+    /// What to tell the operator of a timeline that starts at record `reached`, and leaves out these `standbys`.
+    pub fn warnings(&self, reached: u64, standbys: Vec<u64>) -> Vec<String> {
+        let alternatives = Alternatives { reached, saved: self.newest(), standbys };
+        self.problems.iter().cloned().chain(alternatives.advice()).collect()
+    }
+
+    fn newest(&self) -> u64 {
+        self.entries.iter().map(|entry| entry.revision).max().unwrap_or(0)
     }
 }
 
 pub(super) struct CatchUp<'a> {
-    pub(super) ambient: &'a Ambient,
-    pub(super) local: &'a Local,
-    pub(super) voters: &'a [u64],
-    pub(super) downloads: &'a Path,
-    pub(super) folded: &'a mut Folded,
+    disk: &'a dyn Disk,
+    sealing: &'a Sealing,
+    /// The old members that go on.
+    voters: Vec<u64>,
+    downloads: tempfile::TempDir,
+    standing: Standing,
+    /// Once the location has answered.
+    store: Option<Store>,
+    followed: BackupSet,
     /// The files that were folded, in order.
     pub(super) increments: Vec<SnapshotReader>,
+    pub(super) survey: BackupSurvey,
 }
 
-impl CatchUp<'_> {
-    /// Folds what it can, and returns the revocations and reserved versions of still later audit records. The location may have been lost
-    /// with the region, so its failures only end the catching up.
-    pub(super) async fn run(&mut self, place: &str) -> io::Result<Vec<Event>> {
-        let before = self.folded.standing.state.revision();
-        let read = timeout(TIMEOUT, self.read(place)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
-        let mut next = before.0;
+impl<'a> CatchUp<'a> {
+    pub(super) fn new(disk: &'a dyn Disk, sealing: &'a Sealing, voters: Vec<u64>, from: &Standing) -> io::Result<CatchUp<'a>> {
+        Ok(CatchUp {
+            disk,
+            sealing,
+            voters,
+            downloads: tempfile::tempdir()?,
+            standing: Standing { state: from.state.clone(), chain: from.chain },
+            store: None,
+            followed: BackupSet::new(Vec::new()),
+            increments: Vec::new(),
+            survey: BackupSurvey::default(),
+        })
+    }
+
+    /// Advances `folded` as far as it can. The location may have been lost too, so its failures only end the catching up.
+    pub(super) async fn run(&mut self, place: Option<&str>, folded: &mut Folded) -> io::Result<()> {
+        if !self.read_within(place, TIMEOUT).await {
+            self.survey.problems.push(format!("reading the backup location was given up after {} s", TIMEOUT.as_secs()));
+        }
+        let mut next = folded.standing.state.revision().0;
         for increment in &self.increments {
             each_batch(increment, |batch| {
                 if batch.based_on.0 != next {
                     return Ok(());
                 }
                 next += batch.record_count();
-                batch.decisions.iter().flat_map(|decision| &decision.events).try_for_each(|event| self.folded.spilled.keep(event))
+                batch.decisions.iter().flat_map(|decision| &decision.events).try_for_each(|event| folded.spilled.keep(event))
             })?;
         }
-        self.folded.value_count = values_in(&self.folded.standing.state).count() as u64;
-        tracing::info!(records = next - before.0, "took over later records from the backup location");
-        Ok(read.unwrap_or_else(|error| {
-            tracing::warn!(%error, "the backup location could not be read: the promotion continues without it");
-            Vec::new()
-        }))
+        folded.standing = Standing { state: self.standing.state.clone(), chain: self.standing.chain };
+        folded.value_count = values_in(&folded.standing.state).count() as u64;
+        Ok(())
     }
 
-    async fn read(&mut self, place: &str) -> Result<Vec<Event>, Box<dyn Error>> {
-        let (local, epoch) = (self.local, self.folded.standing.state.epoch());
-        let store = timeout(SURVEY_TIMEOUT, open_store(place)).await??;
-        timeout(SURVEY_TIMEOUT, store.successions(&hex::encode(&local.owner.cluster), u32::MAX)).await??;
-        let mut followed = BackupSet::new(Vec::new());
+    /// Where still later records are, if the location has answered.
+    pub(super) fn sources<'b>(&'b self, unsealed: &'b Unsealed) -> Option<Sources<'b>> {
+        Some(Sources { store: self.store.as_ref()?, followed: &self.followed, successions: &[], unsealed, disk: self.disk })
+    }
+
+    /// Returns whether it has ended in time.
+    async fn read_within(&mut self, place: Option<&str>, limit: Duration) -> bool {
+        let Some(place) = place else { return true };
+        let Ok(read) = timeout(limit, self.read(place)).await else { return false };
+        if let Err(error) = read {
+            self.survey
+                .problems
+                .push(format!("the backup location cannot be used, so any later records in it are lost: {error}"));
+        }
+        true
+    }
+
+    async fn read(&mut self, place: &str) -> Result<(), Box<dyn Error>> {
+        const SILENT: &str = "it does not answer";
+        let (cluster, epoch) = (hex::encode(&self.sealing.cluster()), self.standing.state.epoch());
+        let store = timeout(SURVEY_TIMEOUT, open_store(place)).await.map_err(|_| SILENT)??;
+        timeout(SURVEY_TIMEOUT, store.successions(&cluster, u32::MAX)).await.map_err(|_| SILENT)??;
+        self.store = Some(store.clone());
         for _ in 0..LISTINGS_MAX {
-            match files_of(&store, &local.sealing, epoch).await {
-                Ok(files) => followed = files,
-                Err(why) => tracing::warn!(why, "the snapshots could not be listed"),
+            self.followed = files_of(&store, self.sealing, epoch).await?;
+            self.survey = BackupSurvey { entries: self.followed.entries.clone(), ..BackupSurvey::default() };
+            if self.survey.entries.is_empty() {
+                return Err(format!("{} has no snapshot of epoch {epoch}", store.place()).into());
             }
-            if self.fold_all(&store, &followed).await {
+            self.fold_all(&store).await;
+            if self.survey.newest() <= self.standing.state.revision().0 {
+                self.survey.problems.clear();
                 break;
             }
         }
-        let unsealed = local.custody.unsealed();
-        let sources =
-            Sources { store: &store, followed: &followed, successions: &[], unsealed: &unsealed, disk: &*self.ambient.disk };
-        Ok(loss::assess(&sources, &self.folded.standing.state, Reapply::WithTokens, self.ambient.clock.now()).await?.1)
+        Ok(())
     }
 
-    /// Returns whether the state has reached the newest file.
-    async fn fold_all(&mut self, store: &Store, files: &BackupSet) -> bool {
-        for entry in increments(&files.entries) {
-            if continues(entry, self.folded.standing.state.revision().0)
+    async fn fold_all(&mut self, store: &Store) {
+        let entries = self.survey.entries.clone();
+        for entry in increments(&entries) {
+            if continues(entry, self.standing.state.revision().0)
                 && let Err(error) = self.fold(store, entry).await
             {
-                tracing::warn!(%error, file = entry.file, "an incremental snapshot cannot be used for the promotion");
+                self.survey.problems.push(format!("the backup file {} cannot be used: {error}", entry.file));
+                self.survey.unusable.push(entry.file.clone());
             }
         }
-        let reached = self.folded.standing.state.revision().0;
-        let newest = files.entries.iter().map(|entry| entry.revision).max().unwrap_or(0);
-        if newest > reached {
-            tracing::warn!(reached, newest, "no usable incremental snapshot leads to the newest records of the backup");
-        }
-        newest <= reached
     }
 
     /// Folds the rest of one file, or nothing of it.
     async fn fold(&mut self, store: &Store, entry: &Entry) -> Result<(), Box<dyn Error>> {
-        let path = store.checked_copy(entry, self.downloads).await??.path;
-        let sealing = &self.local.sealing;
-        let increment = reader(&*self.ambient.disk, &path, &|version| sealing.snapshot_key(version))?;
-        let mut standing = Standing { state: self.folded.standing.state.clone(), chain: self.folded.standing.chain };
+        let path = store.checked_copy(entry, self.downloads.path()).await??.path;
+        let sealing = self.sealing;
+        let increment = reader(self.disk, &path, &|version| sealing.snapshot_key(version))?;
+        let mut standing = Standing { state: self.standing.state.clone(), chain: self.standing.chain };
         each_batch(&increment, |batch| {
             if batch.based_on != standing.state.revision() {
                 return Ok(());
@@ -138,10 +194,10 @@ impl CatchUp<'_> {
             return Err("it does not continue this node's log".into());
         }
         // After that, the primary may have changed the root key or the feature level.
-        if self.voters.iter().any(|id| standing.state.members().has_left(*id)) {
-            return Err("it removes one of the standbys from the cluster".into());
+        if let Some(id) = self.voters.iter().find(|id| standing.state.members().has_left(**id)) {
+            return Err(format!("it removes node {id} from the cluster").into());
         }
-        self.folded.standing = standing;
+        self.standing = standing;
         self.increments.push(increment);
         Ok(())
     }

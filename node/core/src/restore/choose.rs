@@ -1,9 +1,7 @@
 //! Chooses the files that lead to a restore point, and checks them.
 
 use super::Progress;
-use super::plan::{Point, epoch_after};
-use crate::ambient::Ambient;
-use node_domain::State;
+use super::plan::Point;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use storage_backup::{BackupSet, Entry, LocalCopy, Plan, Restorable, Store, Succession};
@@ -40,11 +38,6 @@ pub(super) struct KnownTimelines {
 impl Chosen {
     pub(super) fn last(&self) -> &Entry {
         &self.files.last().expect("a plan starts with a full snapshot").0
-    }
-
-    /// The epoch that starts where `state` is restored.
-    pub(super) fn next_epoch(&self, state: &State, ambient: &Ambient) -> u32 {
-        epoch_after(self.known.epochs.last().copied().unwrap_or(0).max(state.epoch()), ambient)
     }
 }
 

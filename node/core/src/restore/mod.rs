@@ -4,6 +4,7 @@
 //! lead to, by chain and digest. The node then stands at that state, with the new members in its snapshot and a record after it that
 //! says where it came from; the others are empty, vote for it, and get all of it as any node that lacks the log.
 
+mod attempt;
 mod audit_history;
 mod beginning;
 mod branch;
@@ -12,19 +13,23 @@ mod choose;
 mod fold;
 mod loss;
 mod plan;
+mod planner;
 mod promotion;
 mod recover;
+mod rejoin;
 mod survivor;
 mod values;
 
 pub use audit_history::AuditHistory;
 pub use branch::export_branch;
-pub use catch_up::BackupListing;
+pub use catch_up::BackupSurvey;
 pub use fold::Folded;
 pub use loss::{ChangeList, Loss, LostChange};
 pub use plan::{Point, Wish};
+pub use planner::Intent;
 pub use promotion::{promote, undo_promotion};
-pub use recover::{RecoverReport, recover};
+pub use recover::{RecoverOptions, RecoverReport, recover};
+pub use rejoin::{OldNode, set_aside};
 pub use survivor::{Holding, inspect};
 
 use crate::ambient::{Ambient, BootError, failed};
@@ -35,18 +40,23 @@ use crate::engine::standing::Standing;
 use crate::opening::{Local, open_local};
 use crate::ownership::give_to_owner;
 use crate::seal::Unsealed;
-use beginning::{Beginning, begin, check_empty, fork_at};
+use attempt::Attempt;
+use beginning::{Beginning, begin, check_empty, mark_restoring};
 use choose::{Chosen, Trusted, choose, open_store};
 use fold::fold;
 use node_domain::State;
-use node_domain::recovery::{Fork, RecoveryEvent, Restored};
+use node_domain::ids::TokenHash;
+use node_domain::recovery::{RecoveryEvent, Restored};
 use plan::members;
+use planner::{Alternatives, Plan, Planner};
 use raft::timeline::{next_position, read_position};
 use serde::Serialize;
 use std::sync::Arc;
 use storage::{Disk, Identity};
 use storage_backup::Restorable;
 use storage_crypto::hex;
+
+const NO_BACKUPS: &str = "backup.to is not in this node's settings: set it on every node, or the cluster saves no backups";
 
 /// What somebody who restores is told as it goes on: what is being done, and how much of it is done.
 pub type Progress<'a> = &'a mut (dyn FnMut(&str, u64, u64) + Send);
@@ -100,6 +110,10 @@ pub struct RestoreReport {
     pub leases_ended: usize,
     /// What happened after the restore point.
     pub later: Loss,
+    /// The running owner of the backup location, if that is why this is a test copy.
+    pub live_owner: Option<String>,
+    /// Ways that may lose less, and settings that need attention.
+    pub warnings: Vec<String>,
 }
 
 /// Restores one node. Nothing is written before everything has been checked.
@@ -129,8 +143,6 @@ pub async fn restore(
     let keys = |version: u32| unsealed.ring.snapshot_key(version, &cluster);
     let folded = fold(&chosen, disk, &keys, at, progress).map_err(failed("read the snapshots"))?;
     check_new(&chosen, config.node.id).map_err(failed("setting node.id"))?;
-    let epoch = chosen.next_epoch(&folded.standing.state, ambient);
-    let fork = fork_at(&folded.standing, wish.test_copy, chosen.known.epochs.iter().copied());
     let sources = loss::Sources {
         store: &chosen.store,
         followed: &chosen.followed,
@@ -139,32 +151,64 @@ pub async fn restore(
         disk,
     };
     let reapply = if wish.reapply { loss::Reapply::Revocations } else { loss::Reapply::Nothing };
-    let assessed = loss::assess(&sources, &folded.standing.state, reapply, ambient.clock.now()).await;
-    let (later, carried_over) = assessed.map_err(failed("list the audit backup"))?;
-    let mut report = report(&chosen, &folded, members.keys().copied().collect(), (epoch, &fork), later);
+    let replaces = chosen.known.epochs.iter().copied().collect();
+    let planner = Planner { ambient, standing: &folded.standing, replaces, intent: wish.intent, reapply };
+    let plan = planner.plan(&sources).await.map_err(failed("read the backup location"))?;
+    let mut report = report(&chosen, &folded, members.keys().copied().collect(), &plan);
+    if plan.takeover.is_some() {
+        let standbys = folded.standing.state.members().standbys().filter(|_| at == Point::Newest).collect();
+        report.warnings = Alternatives { reached: report.revision, saved: 0, standbys }.advice();
+        report.warnings.extend(config.backup.to.is_none().then(|| NO_BACKUPS.to_owned()));
+    }
     report.audit = audit_history::find(&chosen.store, &folded.standing.state).await.map_err(failed("list the audit backup"))?;
     if wish.dry_run {
         return Ok(report);
     }
-    check_empty(&*ambient.disk, &config.node.data).map_err(failed("the data directory"))?;
+    let others: Vec<u64> = members.keys().copied().filter(|id| *id != config.node.id).collect();
+    let copy = Attempt::replaceable(&config.node.data, wish.intent, &others).map_err(failed("the data directory"))?;
+    if !copy.is_some_and(|copy| copy.is_restore()) {
+        check_empty(disk, &config.node.data).map_err(failed("the data directory"))?;
+    }
     let local = local(config, ambient, unsealed)?;
     check_keys(&local, &folded.standing).map_err(failed("the seal file"))?;
     let position = next_position(&chosen.position, config.node.id, members).map_err(failed("the position of the snapshot"))?;
-    let token = new_token(&*ambient.entropy);
-    let root_token = Some(local.sealing.token_hash(&token));
+    let root_token = Some(start_attempt(config, ambient, &local, wish, (&plan, others))?);
+    let Plan { epoch, fork, carried_over, .. } = plan;
     let event = RecoveryEvent::Restored(Box::new(restored(&chosen, &folded.standing, epoch)));
     let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token, fork, carried_over };
-    let written = plan::write_token(&wish.token_file, &token);
-    written.map_err(failed(format!("write the root token to {}", wish.token_file.display())))?;
-    report.values_gone = begin(&beginning, folded, progress).map_err(failed("write the data directory"))?;
     if report.audit.is_some() {
         let marker = config.node.data.join(crate::archive::backup::RESTORED_FROM);
         storage::disk::replace(disk, &marker, chosen.place.as_bytes()).map_err(failed("write the data directory"))?;
     }
+    report.values_gone = begin(&beginning, folded, progress).map_err(failed("write the data directory"))?;
     give_to_owner(&config.node.data).map_err(failed("give the data directory to its owner"))?;
     report.dry_run = false;
     report.token_file = Some(wish.token_file.display().to_string());
     Ok(report)
+}
+
+/// Marks the data directory and writes the root token, in an order that lets the restore be run again after any step.
+fn start_attempt(
+    config: &Config,
+    ambient: &Ambient,
+    local: &Local,
+    wish: &Wish,
+    (plan, others): (&Plan, Vec<u64>),
+) -> Result<TokenHash, BootError> {
+    let (disk, data, file) = (&*ambient.disk, &config.node.data, &wish.token_file);
+    let unwritten = || failed::<std::io::Error>(format!("write the root token to {}", file.display()));
+    if Attempt::read(data).is_some_and(|earlier| earlier.wrote_token(file, &local.sealing)) {
+        std::fs::remove_file(file).map_err(unwritten())?;
+    } else if file.exists() {
+        return Err(unwritten()(std::io::Error::other("the file exists: name another one with --token-file")));
+    }
+    let token = new_token(&*ambient.entropy);
+    let hash = local.sealing.token_hash(&token);
+    let noted = mark_restoring(disk, data).and_then(|()| Attempt::write(disk, data, plan, others, Some(&hash)));
+    noted.map_err(failed("write the data directory"))?;
+    plan::write_token(file, &token).map_err(unwritten())?;
+    crate::fault::point("restore: token written");
+    Ok(hash)
 }
 
 /// A node that never started gets its identity here.
@@ -238,7 +282,7 @@ fn restored(chosen: &Chosen, standing: &Standing, epoch: u32) -> Restored {
     }
 }
 
-fn report(chosen: &Chosen, folded: &Folded, members: Vec<u64>, (epoch, fork): (u32, &Fork), later: Loss) -> RestoreReport {
+fn report(chosen: &Chosen, folded: &Folded, members: Vec<u64>, plan: &Plan) -> RestoreReport {
     let Standing { state, chain } = &folded.standing;
     let live = |home: &node_domain::state::Environment| home.secrets.values().filter(|secret| secret.live().is_some()).count();
     let environments = state.environments().map(|home| (home.about.name.to_string(), live(home) as u64));
@@ -250,7 +294,7 @@ fn report(chosen: &Chosen, folded: &Folded, members: Vec<u64>, (epoch, fork): (u
         stamp_us: state.stamp().0,
         chain: hex::encode(chain),
         state_digest: hex::encode(&state.digest()),
-        epoch,
+        epoch: plan.epoch,
         environments: environments.collect(),
         secrets: state.secret_count(),
         values: folded.value_count,
@@ -260,11 +304,13 @@ fn report(chosen: &Chosen, folded: &Folded, members: Vec<u64>, (epoch, fork): (u
         dry_run: true,
         token_file: None,
         audit: None,
-        role: fork.role().word(),
-        supersedes: fork.supersedes.clone(),
+        role: plan.fork.role().word(),
+        supersedes: plan.fork.supersedes.clone(),
         paused: outside_systems(state),
         leases_ended: state.areas().leases.count(),
-        later,
+        later: plan.later.clone(),
+        live_owner: plan.live_owner.clone(),
+        warnings: Vec::new(),
         restorable: chosen.restorable.clone(),
     }
 }

@@ -1,5 +1,6 @@
 //! What somebody who restores wishes for.
 
+use super::planner::Intent;
 use crate::ambient::Ambient;
 use crate::config::Config;
 use crate::kit::NodePlan;
@@ -39,8 +40,8 @@ pub struct Wish {
     pub token_file: PathBuf,
     /// Only look, and say what would come back.
     pub dry_run: bool,
-    /// The new cluster runs beside the live one, and changes nothing outside itself.
-    pub test_copy: bool,
+    /// Whether the new cluster is live or a test copy.
+    pub intent: Intent,
     /// The timeline to restore, instead of the live one.
     pub epoch: Option<u32>,
     /// Whether revocations and destructions from after the restore point are applied again.

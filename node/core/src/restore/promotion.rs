@@ -1,9 +1,10 @@
 //! Rewrites a standby's data directory for a promotion, between two runs of the node in one process.
 
-use super::beginning::{Beginning, JOURNAL_PARTS, begin_over, fork_at, prepare, swap, undo, unmark};
+use super::beginning::{Beginning, JOURNAL_PARTS, begin_over, prepare, swap, undo, unmark};
 use super::catch_up::CatchUp;
 use super::fold::reader;
-use super::plan::epoch_after;
+use super::loss::Reapply;
+use super::planner::{Intent, Plan, Planner};
 use super::survivor::{Survivor, catch_journal_up, chain_point, check_believed, fold_log, holding};
 use crate::ambient::Ambient;
 use crate::config::Config;
@@ -59,17 +60,22 @@ fn take_over(config: &Config, ambient: &Ambient, local: Local, order: PromotionO
     let parent = folded.standing.state.recovery().started_epoch();
     folded.standing.state = folded.standing.state.in_epoch(parent);
 
-    let scratch = tempfile::tempdir()?;
-    let (voters, downloads) = (order.voters, scratch.path());
-    let mut catch_up =
-        CatchUp { ambient, local: &local, voters: &voters, downloads, folded: &mut folded, increments: Vec::new() };
-    let later = config.backup.to.as_deref().map(|place| Handle::current().block_on(catch_up.run(place))).transpose()?;
-    let increments = catch_up.increments;
-    catch_journal_up(config, ambient, &local, &wal, &folded, &increments)?;
+    let (voters, unsealed) = (order.voters, local.custody.unsealed());
+    let mut catch_up = CatchUp::new(&*ambient.disk, &local.sealing, voters.clone(), &folded.standing)?;
+    Handle::current().block_on(catch_up.run(config.backup.to.as_deref(), &mut folded))?;
+    let (standing, replaces) = (&folded.standing, vec![held.epoch]);
+    let planner = Planner { ambient, standing, replaces, intent: Intent::TakeOver, reapply: Reapply::WithTokens };
+    let (plan, failure) = Handle::current().block_on(planner.plan_with_optional(catch_up.sources(&unsealed)));
+    let Plan { epoch, fork, carried_over: later, .. } = plan;
+    let (state, end) = (&standing.state, chain_point(standing));
+    tracing::info!(records = end.revision.0 - held.revision, "took over later records from the backup location");
+    for warning in catch_up.survey.warnings(end.revision.0, Vec::new()).into_iter().chain(failure) {
+        tracing::warn!("{warning}");
+    }
+    catch_journal_up(config, ambient, &local, &wal, &folded, &catch_up.increments)?;
     wal.close();
 
-    let (state, end) = (&folded.standing.state, chain_point(&folded.standing));
-    let (epoch, committed) = (epoch_after(held.epoch, ambient), if increments.is_empty() { certain } else { end });
+    let committed = if catch_up.increments.is_empty() { certain } else { end };
     let event = RecoveryEvent::Recovered(Box::new(Recovered {
         epoch,
         node: config.node.id,
@@ -83,11 +89,10 @@ fn take_over(config: &Config, ambient: &Ambient, local: Local, order: PromotionO
     members.retain(|id, _| voters.contains(id));
     let failover = Failover { epoch, parent, fork: end, committed, voters: members.keys().copied().collect() };
     let mut carried_over = vec![Event::Recovery(RecoveryEvent::StandbyPromoted(Box::new(failover)))];
-    carried_over.extend(later.unwrap_or_default());
+    carried_over.extend(later);
     let position = next_position(&position, config.node.id, members)?;
-    let fork = fork_at(&folded.standing, state.recovery().is_test_copy(), [held.epoch]);
     let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token: None, fork, carried_over };
-    begin_over(&beginning, folded, &mut |_, _, _| ())
+    begin_over(&beginning, folded, &[], &mut |_, _, _| ())
 }
 
 fn follow(config: &Config, ambient: &Ambient, local: &Local, fork_revision: u64) -> io::Result<()> {

@@ -1,18 +1,24 @@
 //! Going on after a majority was lost, on the surviving node that is furthest: never by itself, and only by hand.
 //!
 //! Everything in this node's log counts from now on, whether it was known to be committed or not: what was acknowledged is on a majority, and
-//! this node is the furthest of what is left of it. What it does not have is lost.
+//! this node is the furthest of what is left of it. What neither it nor the backup has is lost.
 
 use super::Progress;
-use super::beginning::{Beginning, begin_over, fork_at};
-use super::plan::{epoch_after, operator};
-use super::survivor::{Holding, Survivor, catch_journal_up, check_believed, given_back, holding, survivor};
+use super::attempt::Attempt;
+use super::beginning::{Beginning, JOURNAL_PARTS, begin_over};
+use super::catch_up::CatchUp;
+use super::loss::{Loss, Reapply};
+use super::plan::operator;
+use super::planner::{Intent, Plan, Planner};
+use super::survivor::{Holding, Survivor, catch_journal_up, check_believed, given_back, holding, open_stopped, read_stopped};
 use crate::ambient::{Ambient, BootError, failed};
+use crate::backups::TO_CALLER;
 use crate::certificates::Certificates;
 use crate::config::Config;
 use crate::kit::NodePlan;
 use crate::members::RingProof;
 use crate::repair::peers::RepairPeers;
+use node_domain::State;
 use node_domain::recovery::{Recovered, RecoveryEvent, Timeline};
 use raft::Member;
 use raft::timeline::{next_position, read_position};
@@ -20,7 +26,19 @@ use raft::transport::grpc::PeerChannels;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a recovery did.
+/// How to recover.
+pub struct RecoverOptions {
+    /// New, empty nodes that become members too.
+    pub others: Vec<NodePlan>,
+    /// What other surviving nodes hold.
+    pub survivors: Vec<Holding>,
+    /// Whether the result is live or a test copy.
+    pub intent: Intent,
+    /// Only report what would happen.
+    pub dry_run: bool,
+}
+
+/// What a recovery did, or would do.
 #[derive(Clone, Debug, Serialize)]
 pub struct RecoverReport {
     /// What the node held.
@@ -35,10 +53,23 @@ pub struct RecoverReport {
     pub members: Vec<u64>,
     /// Connections and stores that wait for a check.
     pub paused: usize,
+    /// The last record that is kept. Those after `held.revision` come from the backup.
+    pub revision: u64,
+    /// Its time, in microseconds since 1970.
+    pub stamp_us: u64,
+    /// `live` or `test-copy`.
+    pub role: &'static str,
+    /// The running owner of the backup location, if that is why this is a test copy.
+    pub live_owner: Option<String>,
+    /// What the backup shows of the time after `revision`.
+    pub later: Loss,
+    /// Failures of the backup location, and ways that may lose less.
+    pub warnings: Vec<String>,
+    /// In a dry run, why the recovery would be refused.
+    pub refusal: Option<String>,
 }
 
-/// Makes this node the beginning of the next timeline, with `others` (new, empty nodes) as members besides. `survivors` are what other
-/// survivors hold, as far as somebody looked.
+/// Makes this node the beginning of the next timeline.
 ///
 /// # Errors
 /// As [`inspect`](super::inspect), or when another survivor is further, enough of them are left to go on without a loss, or the data directory cannot be
@@ -47,52 +78,136 @@ pub async fn recover(
     config: &Config,
     ambient: &Ambient,
     texts: Vec<zeroize::Zeroizing<String>>,
-    around: (&[NodePlan], &[Holding]),
+    options: &RecoverOptions,
     progress: Progress<'_>,
 ) -> Result<RecoverReport, BootError> {
-    given_back(config, go_on_alone(config, ambient, texts, around, progress).await)
+    let recovered = async {
+        let survivor = original(config, ambient, texts, options).await?;
+        go_on_alone(config, ambient, survivor, options, progress).await
+    };
+    given_back(config, recovered.await)
+}
+
+/// This node's data, as it was before a test copy that this recovery replaces.
+async fn original(
+    config: &Config,
+    ambient: &Ambient,
+    texts: Vec<zeroize::Zeroizing<String>>,
+    options: &RecoverOptions,
+) -> Result<Survivor, BootError> {
+    let (local, data) = (open_stopped(config, ambient, texts).await?, &config.node.data);
+    let others: Vec<u64> = options.others.iter().map(|other| other.id).collect();
+    let copy = Attempt::replaceable(data, options.intent, &others).map_err(failed("the data directory"))?;
+    let Some((aside, copy)) = copy.and_then(|copy| Some((copy.original(data)?, copy))) else {
+        return read_stopped(config, ambient, local);
+    };
+    let mut before = config.clone();
+    before.node.data = aside;
+    let survivor = read_stopped(&before, ambient, local)?;
+    if options.dry_run {
+        return Ok(survivor);
+    }
+    // A refusal leaves the test copy as it is.
+    let checked = check(config, ambient, &survivor, options).await;
+    survivor.wal.close();
+    checked?;
+    copy.discard(&*ambient.disk, data).map_err(failed("discard the test copy"))?;
+    read_stopped(config, ambient, survivor.local)
 }
 
 async fn go_on_alone(
     config: &Config,
     ambient: &Ambient,
-    texts: Vec<zeroize::Zeroizing<String>>,
-    (others, survivors): (&[NodePlan], &[Holding]),
+    survivor: Survivor,
+    options: &RecoverOptions,
     progress: Progress<'_>,
 ) -> Result<RecoverReport, BootError> {
-    let survivor = survivor(config, ambient, texts).await?;
     let held = holding(config, ambient, &survivor).map_err(failed("inspect this node's data"))?;
-    crate::fencing::check_marker(&config.node.data).map_err(failed("recover the cluster from this node"))?;
-    check_furthest(&held, survivors).map_err(failed("recover the cluster from this node"))?;
-    check_believed(&held, &config.node.data).map_err(failed("recover the cluster from this node"))?;
-    let timelines = survivor.folded.standing.state.recovery().timelines();
-    check_epoch_started(&held, timelines).map_err(failed("recover the cluster from this node"))?;
-    check_nobody_runs(config, ambient, &survivor).await?;
-    let members = members(config, others, &held).map_err(failed("the members of the cluster"))?;
-    let lost: Vec<u64> = held.members.iter().copied().filter(|id| !members.contains_key(id)).collect();
-    let Survivor { local, wal, folded, position, certain, .. } = survivor;
-    let unsure = held.revision - certain.revision.0;
-    catch_journal_up(config, ambient, &local, &wal, &folded, &[]).map_err(failed("replay the log into the journal"))?;
+    let refusal = match check(config, ambient, &survivor, options).await {
+        Err(refusal) if !options.dry_run => return Err(refusal),
+        checked => checked.err().map(|refusal| refusal.cause),
+    };
+    let members = members(config, &options.others, &held).map_err(failed("the members of the cluster"))?;
+    let Survivor { local, wal, mut folded, position, certain, .. } = survivor;
+    let (disk, id, unsealed) = (&*ambient.disk, config.node.id, local.custody.unsealed());
+    let place = backup_location(config, &folded.standing.state);
+    let mut catch_up = CatchUp::new(disk, &local.sealing, vec![id], &folded.standing).map_err(failed("read the backup"))?;
+    catch_up.run(place.as_deref(), &mut folded).await.map_err(failed("read the backup"))?;
+    let (standing, state) = (&folded.standing, &folded.standing.state);
+    let planner = Planner { ambient, standing, replaces: Vec::new(), intent: options.intent, reapply: Reapply::WithTokens };
+    let (plan, failure) = planner.plan_with_optional(catch_up.sources(&unsealed)).await;
+    let mut warnings = catch_up.survey.warnings(state.revision().0, state.members().standbys().collect());
+    warnings.extend(failure);
+    let report = RecoverReport {
+        epoch: plan.epoch,
+        unsure: if catch_up.increments.is_empty() { held.revision - certain.revision.0 } else { 0 },
+        lost: held.members.iter().copied().filter(|id| !members.contains_key(id)).collect(),
+        members: members.keys().copied().collect(),
+        paused: super::outside_systems(state),
+        revision: state.revision().0,
+        stamp_us: state.stamp().0,
+        role: plan.fork.role().word(),
+        live_owner: plan.live_owner.clone(),
+        later: plan.later.clone(),
+        held,
+        warnings,
+        refusal,
+    };
+    if options.dry_run {
+        wal.close();
+        return Ok(report);
+    }
+    // A test copy gets a journal of its own, so that the node's data stays usable for the real recovery.
+    let was_copy = state.recovery().is_test_copy();
+    let aside: &[&str] = if plan.fork.is_test_copy && !was_copy { &JOURNAL_PARTS } else { &[] };
+    if aside.is_empty() {
+        let replayed = catch_journal_up(config, ambient, &local, &wal, &folded, &catch_up.increments);
+        replayed.map_err(failed("replay the log into the journal"))?;
+    }
     wal.close();
-    let state = &folded.standing.state;
-    let paused = super::outside_systems(state);
-    let recovered = Recovered {
-        epoch: epoch_after(state.epoch(), ambient),
-        node: config.node.id,
+    if !was_copy {
+        let others = options.others.iter().map(|other| other.id).collect();
+        Attempt::write(disk, &config.node.data, &plan, others, None).map_err(failed("write the data directory"))?;
+    }
+    let position = next_position(&position, id, members).map_err(failed("the position of the snapshot"))?;
+    let (event, Plan { epoch, fork, carried_over, .. }) = (first_record(&report, state), plan);
+    let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token: None, fork, carried_over };
+    begin_over(&beginning, folded, aside, progress).map_err(failed("write the data directory"))?;
+    Ok(report)
+}
+
+fn first_record(report: &RecoverReport, state: &State) -> RecoveryEvent {
+    RecoveryEvent::Recovered(Box::new(Recovered {
+        epoch: report.epoch,
+        node: report.held.node,
         revision: state.revision(),
         stamp: state.stamp(),
-        unsure,
-        lost: lost.clone(),
+        unsure: report.unsure,
+        lost: report.lost.clone(),
         by: operator(),
-    };
-    let (epoch, ids) = (recovered.epoch, members.keys().copied().collect());
-    let position = next_position(&position, config.node.id, members).map_err(failed("the position of the snapshot"))?;
-    let event = RecoveryEvent::Recovered(Box::new(recovered));
-    let (root_token, carried_over) = (None, Vec::new());
-    let fork = fork_at(&folded.standing, state.recovery().is_test_copy(), []);
-    let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token, fork, carried_over };
-    begin_over(&beginning, folded, progress).map_err(failed("write the data directory"))?;
-    Ok(RecoverReport { held, epoch, unsure, lost, members: ids, paused })
+    }))
+}
+
+/// The service may get `backup.to` from a variable or a flag that this command does not see. The state knows where it last saved.
+fn backup_location(config: &Config, state: &State) -> Option<String> {
+    let recorded = state.recovery().saved().map(|saved| saved.snapshot.to.clone()).filter(|to| to != TO_CALLER);
+    config.backup.to.clone().or(recorded).filter(|_| !state.recovery().is_test_copy())
+}
+
+async fn check(config: &Config, ambient: &Ambient, survivor: &Survivor, options: &RecoverOptions) -> Result<(), BootError> {
+    let held = holding(config, ambient, survivor).map_err(failed("inspect this node's data"))?;
+    let (known, doing) = (survivor.folded.standing.state.recovery(), "recover the cluster from this node");
+    crate::fencing::check_marker(&config.node.data).map_err(failed(doing))?;
+    check_furthest(&held, &options.survivors).map_err(failed(doing))?;
+    check_believed(&held, &config.node.data).map_err(failed(doing))?;
+    check_epoch_started(&held, known.timelines()).map_err(failed(doing))?;
+    match options.intent {
+        Intent::TakeOver if known.is_test_copy() => {
+            Err(failed(doing)("it holds only a test copy: repeat the command that created the copy, with --take-over"))
+        }
+        Intent::TestCopy => Ok(()),
+        Intent::TakeOver | Intent::LiveIfAlone => check_nobody_runs(config, ambient, survivor).await,
+    }
 }
 
 /// A member that runs may be one of a majority: then there would be two clusters, and what one of them acknowledges would be lost.
@@ -106,6 +221,12 @@ async fn check_nobody_runs(config: &Config, ambient: &Ambient, survivor: &Surviv
     let running = RepairPeers::remembered(channels, members).running().await;
     if running.is_empty() {
         return Ok(());
+    }
+    if running.iter().all(|id| survivor.folded.standing.state.members().is_standby(*id)) {
+        return Err(failed(doing)(format!(
+            "the standbys {running:?} are running: promote them with `holdfast cluster standby promote`, or stop them if its \
+             preview shows fewer records than this node has"
+        )));
     }
     Err(failed(doing)(format!(
         "nodes {running:?} are running: if they form a majority with this node, start it and nothing is lost; otherwise stop \

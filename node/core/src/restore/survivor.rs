@@ -94,6 +94,15 @@ pub(super) async fn survivor(
     ambient: &Ambient,
     texts: Vec<zeroize::Zeroizing<String>>,
 ) -> Result<Survivor, BootError> {
+    read_stopped(config, ambient, open_stopped(config, ambient, texts).await?)
+}
+
+/// Unseals the node, locks its data directory, and undoes an interrupted recovery.
+pub(super) async fn open_stopped(
+    config: &Config,
+    ambient: &Ambient,
+    texts: Vec<zeroize::Zeroizing<String>>,
+) -> Result<Local, BootError> {
     let data = &config.node.data;
     check_not_restoring(data).map_err(failed("the data directory"))?;
     // Opening what is not there would make it.
@@ -104,6 +113,10 @@ pub(super) async fn survivor(
     let unsealed = crate::seal::unsealing::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
     let local = open_local(config, ambient, unsealed)?;
     undo(&*ambient.disk, data).map_err(failed("undo an interrupted recovery"))?;
+    Ok(local)
+}
+
+pub(super) fn read_stopped(config: &Config, ambient: &Ambient, local: Local) -> Result<Survivor, BootError> {
     let (wal, _) = open_wal(config, ambient, &local)?;
     fold_log(config, ambient, local, wal).map_err(failed("read this node's data"))
 }
@@ -219,7 +232,7 @@ pub(super) fn catch_journal_up(
     journal.close();
     if reached.next_seq > folded.standing.state.revision().0 + 1 {
         return Err(io::Error::other(
-            "the journal is ahead of the log, as after an interrupted promotion: restore access to backup.to, or use another node",
+            "the journal is ahead of the log, as after an interrupted promotion or recovery: restore access to backup.to, or use another node",
         ));
     }
     if head.next_seq > 0 && (reached.next_seq, reached.chain) != (folded.standing.state.revision().0 + 1, folded.standing.chain) {

@@ -4,7 +4,7 @@ use super::seal::SealService;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::failover::Promoter;
 use node_core::network::Network;
-use node_core::restore::BackupListing;
+use node_core::restore::BackupSurvey;
 use node_core::status::{Code, Refused};
 use node_domain::identity::LoginCommand;
 use node_domain::operation::Operation;
@@ -67,8 +67,11 @@ impl FailoverService {
     ) -> Reply<v1::PromoteStandbysResponse> {
         let v1::PromoteStandbysRequest { current, accept_loss, without } = message;
         self.seal.prove(current.into_iter().map(Zeroizing::new).collect(), origin).await?;
-        let (place, epoch) = (self.door.archive.place(), self.door.view().state.recovery().started_epoch());
-        let (plan, backup) = tokio::join!(self.promoter.plan(&without), BackupListing::read(&place, &self.door.sealing, epoch));
+        let (place, view) = (self.door.archive.place(), self.door.view());
+        let epoch = view.state.recovery().started_epoch();
+        let backup = BackupSurvey::preview(&place, self.door.sealing.clone(), &view);
+        let (plan, backup) = tokio::join!(self.promoter.plan(&without), backup);
+        let backup = backup.map_err(|error| Refused::fault("read the backup location", &error))?;
         let plan = plan.map_err(Refused::failed_precondition)?;
         let mut receipt = String::new();
         if accept_loss {
@@ -87,13 +90,8 @@ impl FailoverService {
         let is_of_parent = epoch <= plan.order.after_epoch;
         let received = plan.standbys.iter().map(|report| report.revision).max().unwrap_or(0);
         let (backup_revision, backup_us) = backup.usable_from(received).filter(|_| is_of_parent).unwrap_or_default();
-        if is_of_parent && backup.newest() > backup_revision {
-            caller.warn(format!(
-                "the backup location has records up to {}, but no incremental snapshot continues record {}, so a promotion loses the \
-                 rest; `holdfastd restore` can keep them, but revokes all tokens",
-                backup.newest(),
-                received.max(backup_revision)
-            ));
+        if is_of_parent {
+            backup.warnings(received.max(backup_revision), Vec::new()).into_iter().for_each(|warning| caller.warn(warning));
         }
         let position = |report: &SurveyResponse| v1::StandbyPosition {
             node_id: report.node_id,

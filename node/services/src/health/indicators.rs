@@ -77,7 +77,7 @@ impl Seen {
                 "quorum",
                 "this node has not joined a cluster yet; start the first node of the kit, which initializes the cluster",
             ),
-            (_, None, _) => fail("quorum", "no leader is known"),
+            (_, None, _) => self.no_quorum("no leader is known"),
             (_, Some(leader), None) => {
                 let words = match self.silence {
                     Some(silence) => {
@@ -85,13 +85,18 @@ impl Seen {
                     }
                     None => format!("nothing heard yet of node {leader}, which is the leader"),
                 };
-                fail("quorum", words)
+                self.no_quorum(&words)
             }
             (_, Some(leader), Some(silence)) => {
                 let words = format!("node {leader} is the leader in term {}", self.status.term);
                 pass("quorum", words).with(silence.as_secs_f64() * 1000.0, "ms since heard")
             }
         }
+    }
+
+    fn no_quorum(&self, symptom: &str) -> Indicator {
+        let way = if self.standbys.is_empty() { "recover the cluster" } else { "promote the standbys" };
+        fail("quorum", format!("{symptom}; if a majority is lost, {way} (see operate/region-loss.md)"))
     }
 
     fn lag(&self) -> Indicator {

@@ -27,6 +27,7 @@ pub(super) struct Recovery {
     /// The record that the last drill restored.
     drilled_revision: u64,
     is_test_copy: bool,
+    is_restored: bool,
     progress: BackupProgress,
 }
 
@@ -39,6 +40,7 @@ impl Recovery {
             is_left_out: config.to.is_none() && known.saved().is_some_and(|saved| saved.snapshot.to != TO_CALLER),
             drilled_revision: known.drill().map_or(0, |drill| drill.drill.revision.0),
             is_test_copy: known.is_test_copy(),
+            is_restored: known.timelines().iter().any(|timeline| timeline.anew),
             progress: BackupProgress::default(),
             failing: known.failed().is_some(),
             drill: known.drill().map(|drill| (drill.at, drill.drill.passed)),
@@ -81,6 +83,10 @@ impl Recovery {
             return match self.every {
                 Some(_) if self.failing => warn("backup", format!("{words}, and one that was due failed")),
                 Some(_) => pass("backup", words.to_owned()),
+                None if self.is_restored => warn(
+                    "backup",
+                    "this cluster was restored, and has had no backup since: set backup.to on every node".to_owned(),
+                ),
                 None => pass("backup", format!("{words}; automatic snapshots are off because backup.to is not set")),
             };
         };
@@ -159,6 +165,13 @@ mod tests {
         let saved = Recovery { saved: Some(Stamp(9 * HOUR_US)), ..Recovery::default() };
         assert_eq!(grades(&saved).0, Grade::Pass, "somebody made it by hand");
         assert_eq!(grades(&Recovery { is_left_out: true, ..saved }).0, Grade::Warn);
+    }
+
+    #[test]
+    fn a_restored_cluster_warns_until_it_has_backups() {
+        let restored = Recovery { is_restored: true, ..Recovery::default() };
+        assert_eq!(grades(&restored).0, Grade::Warn);
+        assert_eq!(grades(&Recovery { every: Some(Duration::from_secs(3600)), ..restored }).0, Grade::Pass);
     }
 
     #[test]

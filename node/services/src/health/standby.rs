@@ -35,6 +35,6 @@ fn problem(standby: &StandbyProgress) -> String {
     match (standby.silent_ms, standby.lag_ms) {
         (Some(silent_ms), _) => format!("node {node} has not answered for {} s", silent_ms / 1000),
         (None, Some(lag_ms)) => format!("node {node} is {} s behind", lag_ms / 1000),
-        (None, None) => format!("node {node} is not known to have the state and the whole audit log"),
+        (None, None) => format!("no leader confirms that node {node} has the state and the whole audit log"),
     }
 }

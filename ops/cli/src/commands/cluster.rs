@@ -40,6 +40,7 @@ Examples:
     Invite(invite::Invite),
     /// Fetch a new node's files with its ticket. Run it on that machine; no token or settings are needed.
     Join(join::Join),
+    Rejoin(standby::Rejoin),
     /// Add a learner: a member that replicates everything but does not vote yet.
     #[command(after_help = "Examples:
   holdfast cluster add-learner 4 --zone b --peer-address 10.0.0.4:7101 --client-address 10.0.0.4:7100")]
@@ -141,6 +142,7 @@ impl Command {
             Command::Health => health::run(session).await,
             Command::Invite(command) => command.run(session, false).await,
             Command::Standby(command) => command.run(session).await,
+            Command::Rejoin(command) => command.run(session).await,
             Command::Join(command) => command.run(session).await,
             Command::AddLearner { node_id, zone, peer_address, client_address } => {
                 let request = v1::AddLearnerRequest { node_id, zone, peer_address, client_address };
@@ -210,8 +212,9 @@ async fn status(session: &Session) -> Result<(), Failure> {
         return Ok(());
     }
     let why = format!("node {} knows of no leader", status.node_id);
-    Err(Failure::new(Exit::Unavailable, "the cluster cannot serve requests", why)
-        .next("check that a majority of the nodes is running and can reach each other"))
+    Err(Failure::new(Exit::Unavailable, "the cluster cannot serve requests", why).next(
+        "check that a majority of the nodes is running and can reach each other; if it is lost, see operate/region-loss.md",
+    ))
 }
 
 fn answered_by(status: &v1::StatusResponse) -> String {

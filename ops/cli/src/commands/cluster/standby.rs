@@ -3,6 +3,9 @@
 mod branches;
 mod failback;
 mod promote;
+mod rejoin;
+
+pub(super) use rejoin::Rejoin;
 
 use clap::{Args, Subcommand};
 use proto_client::{Client, v1};

@@ -8,7 +8,7 @@ use std::{
 
 use clap::Args;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     exit::{Exit, Failure},
@@ -29,9 +29,15 @@ pub(crate) struct Recover {
     /// A new, empty node to add as a member (repeatable); more can join later.
     #[arg(long = "node", value_name = "NODE")]
     nodes: Vec<String>,
-    /// Perform the recovery. Data that this node does not have is lost.
+    /// Perform the recovery. Data that neither this node nor the backup has is lost.
     #[arg(long)]
     i_accept_loss: bool,
+    /// Create a test copy even if the old cluster is gone. Use it on a copy of the node's disk.
+    #[arg(long)]
+    test_copy: bool,
+    /// Go live even if the old cluster still writes its backup, and fence it. A test copy on this node is discarded.
+    #[arg(long, conflicts_with = "test_copy")]
+    take_over: bool,
     /// Have the server read shares or the passphrase from standard input.
     #[arg(long)]
     unseal_stdin: bool,
@@ -40,8 +46,20 @@ pub(crate) struct Recover {
     server: Option<PathBuf>,
 }
 
-/// What the data of one survivor holds.
+/// What `holdfastd recover` did, or would do.
 #[derive(Deserialize)]
+struct Report {
+    held: Holding,
+    revision: u64,
+    stamp_us: u64,
+    role: String,
+    live_owner: Option<String>,
+    warnings: Vec<String>,
+    refusal: Option<String>,
+}
+
+/// What the data of one survivor holds.
+#[derive(Clone, Deserialize)]
 struct Holding {
     node: u64,
     epoch: u32,
@@ -64,27 +82,26 @@ impl Holding {
 
 impl Recover {
     pub(super) fn run(self, session: &Session) -> Result<(), Failure> {
-        let config = self.server_config.display().to_string();
+        let files = self.survivors.iter().filter(|_| !self.i_accept_loss);
+        let mut survivors = files.map(|file| read(file)).collect::<Result<Vec<Holding>, Failure>>()?;
+        let said = self.server(self.arguments())?;
+        let unreadable =
+            |error: serde_json::Error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string());
+        let report: Report = serde_json::from_slice(&said).map_err(unreadable)?;
         if self.i_accept_loss {
-            let mut arguments = vec!["recover".to_owned(), "--config".to_owned(), config, "--i-accept-loss".to_owned()];
-            let survivors = self.survivors.iter().map(|file| ("--survivor", file.display().to_string()));
-            let nodes = self.nodes.iter().map(|node| ("--node", node.clone()));
-            arguments.extend(survivors.chain(nodes).flat_map(|(name, value)| [name.to_owned(), value]));
-            let said = self.server(arguments)?;
             session.out.text(&String::from_utf8_lossy(&said))?;
-            session
-                .out
-                .note("start this node; retire the other surviving nodes, and add empty nodes with new ids: holdfastd kit --add");
-            session.out.note(
-                "any connections and stores are paused: resume each with holdfast connection check or holdfast store check",
-            );
+            warn(session, &report);
+            if report.role == "live" {
+                session.out.note("start this node; then run `holdfast cluster rejoin` on the other machines, or add new nodes");
+                session.out.note(
+                    "any connections and stores are paused: resume each with holdfast connection check or holdfast store check",
+                );
+            }
             return Ok(());
         }
-        let own = parse(&self.server(vec!["inspect".to_owned(), "--config".to_owned(), config])?, "holdfastd inspect")?;
-        let mut survivors = vec![own];
-        for file in &self.survivors {
-            survivors.push(read(file)?);
-        }
+        let plan: Value = serde_json::from_slice(&said).map_err(unreadable)?;
+        warn(session, &report);
+        survivors.insert(0, report.held.clone());
         let has_leaders = survivors.iter().all(|survivor| survivor.last_leader.is_some());
         survivors.sort_by_key(|survivor| std::cmp::Reverse(survivor.reach(has_leaders)));
         let furthest = survivors[0].node;
@@ -96,7 +113,20 @@ impl Recover {
                 "voters": one.voters, "came_apart": one.came_apart })
             })
             .collect();
-        session.out.show(&json!({ "survivors": rows, "furthest": furthest }), |out| people(out, &survivors))
+        session.out.show(&json!({ "survivors": rows, "furthest": furthest, "plan": plan }), |out| {
+            people(out, &survivors)?;
+            preview(out, &report)
+        })
+    }
+
+    fn arguments(&self) -> Vec<String> {
+        let mode = if self.i_accept_loss { "--i-accept-loss" } else { "--dry-run" };
+        let mut arguments = vec!["recover".to_owned(), format!("--config={}", self.server_config.display()), mode.to_owned()];
+        arguments.extend(self.survivors.iter().map(|file| format!("--survivor={}", file.display())));
+        arguments.extend(self.nodes.iter().map(|node| format!("--node={node}")));
+        arguments.extend(self.test_copy.then(|| "--test-copy".to_owned()));
+        arguments.extend(self.take_over.then(|| "--take-over".to_owned()));
+        arguments
     }
 
     fn server(&self, mut arguments: Vec<String>) -> Result<Vec<u8>, Failure> {
@@ -106,6 +136,28 @@ impl Recover {
         let next = "nothing was changed; `holdfastd inspect --config PATH` shows what a surviving node holds";
         server::run(Command::new(program).args(arguments).stdin(stdin), Exit::Conflict).map_err(|failure| failure.next(next))
     }
+}
+
+fn warn(session: &Session, report: &Report) {
+    for warning in &report.warnings {
+        session.out.warn(warning);
+    }
+    if let Some(owner) = &report.live_owner {
+        session.out.warn(&format!(
+            "the result is a test copy, because a running cluster owns the backup location: {owner}. To activate it and fence that \
+             cluster, run this command again with --take-over (see operate/region-loss.md#activate-a-test-copy)"
+        ));
+    }
+}
+
+fn preview(out: &mut dyn Write, report: &Report) -> io::Result<()> {
+    let Report { held, revision, stamp_us, role, refusal, .. } = report;
+    if let Some(why) = refusal {
+        return writeln!(out, "a recovery from node {} would be refused now: {why}", held.node);
+    }
+    writeln!(out, "the backup adds {} records to those of node {}", revision.saturating_sub(held.revision), held.node)?;
+    let when = time::local(stamp_us / 1000);
+    writeln!(out, "a {role} cluster would continue after record {revision} ({when}); later changes may be lost")
 }
 
 fn read(file: &Path) -> Result<Holding, Failure> {
@@ -142,12 +194,7 @@ fn people(out: &mut dyn Write, survivors: &[Holding]) -> io::Result<()> {
         writeln!(out, "these are {count} of {} voters, a majority: start them, nothing is lost", voters.len())?;
         return writeln!(out, "if all of them have new addresses, give them to one node: holdfastd moved --node ID=ADDRESS …");
     }
-    writeln!(
-        out,
-        "node {} is furthest ahead: run this on it with --i-accept-loss; data that it lacks is lost, and the other nodes must \
-         rejoin as new nodes",
-        survivors[0].node
-    )
+    writeln!(out, "node {} is furthest ahead: run this on it with --i-accept-loss", survivors[0].node)
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use crate::{
     settings::Session,
 };
 
-/// After a promotion: keep an old node's last audit records, list its lost changes, and rejoin its machine as a standby.
+/// After a promotion: keep an old node's last audit records, and list its lost changes. `cluster rejoin` does this too.
 #[derive(Args)]
 #[command(
     after_help = "Run it on each old machine while its node is stopped, and address the promoted nodes. The old node never starts again.
@@ -61,11 +61,8 @@ impl Failback {
                 Failure::new(Exit::Conflict, "there is nothing to fail back", "the cluster that answers was never promoted");
             return Err(failure.next("address the promoted nodes"));
         }
-        let scratch = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
-        let files = scratch.path().join("branch");
-        let exported = self.export(&listed, &files)?;
-        upload(&client, exported.node, &files).await?;
-        let verified = branches::verify(&client, exported.epoch).await?;
+        let node = LocalNode { config: self.server_config, server: self.server, unseal_stdin: self.unseal_stdin };
+        let verified = node.keep_branch(&client, &listed, true).await?.unwrap_or_default();
         let mut document = branches::document(&verified);
         if let Some((ticket, out)) = self.ticket.zip(self.out) {
             document["start"] = Join { ticket, out }.fetch(session).await?.into();
@@ -75,23 +72,44 @@ impl Failback {
             document["start"].as_str().map_or(Ok(()), |start| writeln!(out, "start the new standby: {start}"))
         })
     }
+}
 
-    fn export(&self, listed: &v1::ListBranchesResponse, files: &Path) -> Result<Exported, Failure> {
+/// The old node on this machine.
+pub(super) struct LocalNode {
+    pub(super) config: PathBuf,
+    pub(super) server: Option<PathBuf>,
+    pub(super) unseal_stdin: bool,
+}
+
+impl LocalNode {
+    /// Fences the node, and uploads its last records. Only a node that a promotion has replaced has a branch.
+    pub(super) async fn keep_branch(
+        &self,
+        client: &Client,
+        listed: &v1::ListBranchesResponse,
+        needs_branch: bool,
+    ) -> Result<Option<v1::VerifyBranchResponse>, Failure> {
+        let scratch = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
+        let files = scratch.path().join("branch");
+        let exported = self.export(listed, &files, needs_branch)?;
+        if listed.branches.iter().all(|branch| branch.epoch != exported.epoch) {
+            return Ok(None);
+        }
+        upload(client, exported.node, &files).await?;
+        branches::verify(client, exported.epoch).await.map(Some)
+    }
+
+    fn export(&self, listed: &v1::ListBranchesResponse, files: &Path, needs_branch: bool) -> Result<Exported, Failure> {
         let succession = files.with_extension("succession");
         let written = fs::create_dir(files).and_then(|()| fs::write(&succession, &listed.succession));
         written.map_err(|error| Failure::io("cannot write a temporary file", &error))?;
         let mut command = Command::new(server::program(self.server.clone())?);
-        command
-            .args(["export-branch", "--config"])
-            .arg(&self.server_config)
-            .arg("--succession")
-            .arg(succession)
-            .arg("--out")
-            .arg(files);
+        command.args(["export-branch", "--config"]).arg(&self.config).arg("--succession").arg(succession).arg("--out").arg(files);
         command.args(listed.branches.iter().map(|branch| format!("--after={}={}", branch.epoch, branch.export_after)));
         command.args(self.unseal_stdin.then_some("--unseal-stdin"));
+        command.args((!needs_branch).then_some("--or-fence"));
         command.stdin(if self.unseal_stdin { Stdio::inherit() } else { Stdio::null() });
-        let next = "nothing was uploaded; name the settings of a stopped node of the old primary";
+        let next = "nothing was uploaded; name the settings of a stopped or fenced node of the old primary";
         let printed = server::run(&mut command, Exit::Conflict).map_err(|failure| failure.next(next))?;
         serde_json::from_slice(&printed)
             .map_err(|error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string()))

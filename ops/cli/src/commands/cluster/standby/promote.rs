@@ -56,7 +56,7 @@ impl Promote {
         let client = client.with_attempt_timeout(ATTEMPT_TIMEOUT);
         let request = v1::PromoteStandbysRequest { current, accept_loss: self.i_accept_loss, without: self.without };
         let plan = client.failover().promote(request).await.doing(|| "promote the standbys".to_owned());
-        let plan = plan.map_err(|failure| failure.next("see operate/promotion.md in the manual"))?;
+        let plan = plan.map_err(|failure| failure.next("see operate/region-loss.md in the manual"))?;
         if !self.i_accept_loss {
             return session.out.show(&document(&plan, None), |out| preview(out, &plan));
         }
@@ -143,7 +143,7 @@ fn preview(out: &mut dyn Write, plan: &v1::PromoteStandbysResponse) -> io::Resul
 fn report(out: &mut dyn Write, plan: &v1::PromoteStandbysResponse, done: &v1::FailoverProgressResponse) -> io::Result<()> {
     writeln!(out, "nodes {:?} are the voters of epoch {}", plan.voters, done.epoch)?;
     writeln!(out, "whatever the old primary did after record {} ({}) is missing", done.revision, time::local(done.stamp_ms))?;
-    writeln!(out, "when its machines return, run `holdfast cluster standby failback` on each")?;
+    writeln!(out, "when its machines return, run `holdfast cluster rejoin` on each")?;
     if !done.paused.is_empty() {
         writeln!(out, "once the old primary has stopped, resume what is paused:")?;
     }

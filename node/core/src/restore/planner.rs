@@ -1,0 +1,131 @@
+//! The decisions that a restore, a quorum recovery and a forced promotion share: the new epoch, whether it is live, and what it carries
+//! over from later records. Planning writes nothing, so a preview is the same code without the last step.
+
+use super::beginning::fork_at;
+use super::loss::{self, Loss, Reapply, Sources};
+use super::plan::epoch_after;
+use crate::ambient::Ambient;
+use crate::engine::standing::Standing;
+use crate::fencing::Takeover;
+use node_domain::Event;
+use node_domain::recovery::Fork;
+use std::time::Duration;
+use storage_backup::{Liveness, StoreError};
+use storage_crypto::hex;
+
+/// How long an optional backup location may delay the plan.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The role that the operator asked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Intent {
+    /// Live if the owner of the backup location is gone, and otherwise a test copy.
+    LiveIfAlone,
+    /// A test copy.
+    TestCopy,
+    /// Live, even if that fences a running cluster.
+    TakeOver,
+}
+
+pub(super) struct Planner<'a> {
+    pub(super) ambient: &'a Ambient,
+    /// Where the new timeline starts.
+    pub(super) standing: &'a Standing,
+    /// Other epochs that it replaces, if it is live.
+    pub(super) replaces: Vec<u32>,
+    pub(super) intent: Intent,
+    pub(super) reapply: Reapply,
+}
+
+pub(super) struct Plan {
+    pub(super) epoch: u32,
+    pub(super) fork: Fork,
+    /// `None` for a test copy.
+    pub(super) takeover: Option<Takeover>,
+    /// The running owner of the backup location, if that is why this is a test copy.
+    pub(super) live_owner: Option<String>,
+    pub(super) later: Loss,
+    /// Revocations and reserved version numbers.
+    pub(super) carried_over: Vec<Event>,
+}
+
+impl Planner<'_> {
+    /// Fails if the backup location does.
+    pub(super) async fn plan(&self, backup: &Sources<'_>) -> Result<Plan, StoreError> {
+        let mut plan = self.unchecked();
+        self.consult(backup, &mut plan).await?;
+        Ok(plan)
+    }
+
+    /// For a timeline that starts from a node's data: the location may have been lost with the other nodes. Also returns its failure.
+    pub(super) async fn plan_with_optional(&self, backup: Option<Sources<'_>>) -> (Plan, Option<String>) {
+        let mut plan = self.unchecked();
+        let Some(backup) = backup else { return (plan, None) };
+        let failure = match tokio::time::timeout(TIMEOUT, self.consult(&backup, &mut plan)).await {
+            Ok(consulted) => consulted.err().map(|error| error.to_string()),
+            Err(elapsed) => Some(elapsed.to_string()),
+        };
+        (plan, failure.map(|why| format!("later revocations are not reapplied, because the backup location failed: {why}")))
+    }
+
+    fn unchecked(&self) -> Plan {
+        let state = &self.standing.state;
+        let takeover = match self.intent {
+            // Its history has trial changes, and lacks the sinks and audit streams.
+            _ if state.recovery().is_test_copy() => None,
+            Intent::TestCopy => None,
+            Intent::TakeOver => Some(Takeover::Explicit),
+            Intent::LiveIfAlone => Some(Takeover::OwnerGone(None)),
+        };
+        let epoch = epoch_after(self.replaces.iter().copied().fold(state.epoch(), u32::max), self.ambient);
+        let fork = fork_at(self.standing, takeover.is_none(), self.replaces.iter().copied());
+        Plan { epoch, fork, takeover, live_owner: None, later: Loss::default(), carried_over: Vec::new() }
+    }
+
+    async fn consult(&self, backup: &Sources<'_>, plan: &mut Plan) -> Result<(), StoreError> {
+        let state = &self.standing.state;
+        if matches!(plan.takeover, Some(Takeover::OwnerGone(_))) {
+            let signer = backup.unsealed.ring.snapshot_signer(state.cluster()).public().to_string();
+            match backup.store.liveness(&hex::encode(state.cluster()), &signer).await? {
+                Liveness::Gone(owner) => plan.takeover = Some(Takeover::OwnerGone(owner)),
+                Liveness::Alive(owner) => {
+                    plan.fork = fork_at(self.standing, true, []);
+                    (plan.takeover, plan.live_owner) = (None, Some(owner.to_string()));
+                }
+            }
+        }
+        (plan.later, plan.carried_over) = loss::assess(backup, state, self.reapply, self.ambient.clock.now()).await?;
+        Ok(())
+    }
+}
+
+/// What is known about the other ways to bring the cluster back.
+pub(super) struct Alternatives {
+    /// The last record that the chosen way keeps.
+    pub(super) reached: u64,
+    /// The newest record in the backup location, or 0.
+    pub(super) saved: u64,
+    /// Standbys that the chosen way does not use.
+    pub(super) standbys: Vec<u64>,
+}
+
+impl Alternatives {
+    /// The ways that may lose less, as sentences.
+    pub(super) fn advice(&self) -> Vec<String> {
+        let Alternatives { reached, saved, standbys } = self;
+        let mut advice = Vec::new();
+        if !standbys.is_empty() {
+            advice.push(format!(
+                "the cluster had the standbys {standbys:?}, which may have later records: if they survive, compare with \
+                 `holdfast cluster standby promote`, which keeps the tokens"
+            ));
+        }
+        if saved > reached {
+            advice.push(format!(
+                "the backup location has records up to {saved}, but no incremental snapshot continues record {reached}, so the rest \
+                 is lost; `holdfastd restore` may keep them, but revokes all tokens"
+            ));
+        }
+        advice
+    }
+}

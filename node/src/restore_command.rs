@@ -1,0 +1,174 @@
+//! `holdfastd restore` and `holdfastd recover`.
+
+use crate::{Failure, failed, offline, runtime, say, usage};
+use node::boot::Ambient;
+use node::kit::NodePlan;
+use node::restore::{self, Holding, Intent, Point, RecoverOptions, Wish};
+use node::restore_summary::{activation, describe};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+#[derive(clap::Args)]
+pub(crate) struct Restore {
+    /// Settings of the node, with the cluster's old seal file
+    #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
+    config: PathBuf,
+    /// Where the snapshots are: a directory, or an s3://, gs:// or az:// URL
+    #[arg(long)]
+    from: String,
+    /// Restore to this journal record (default: the newest)
+    #[arg(long, conflicts_with = "at_time")]
+    at_revision: Option<u64>,
+    /// Restore to this point in time, such as 2026-11-22T10:00:00Z
+    #[arg(long)]
+    at_time: Option<String>,
+    /// Restore the snapshot with this name
+    #[arg(long, conflicts_with_all = ["at_revision", "at_time"])]
+    name: Option<String>,
+    /// Another node of the new cluster, an empty one: id=5,zone=b,client=10.0.0.5:7100,peer=10.0.0.5:7200 (repeatable)
+    #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
+    nodes: Vec<NodePlan>,
+    /// A kit whose nodes with this node's id or higher become the members
+    #[arg(long)]
+    kit: Option<PathBuf>,
+    /// File to create for the new root token (default: root-token beside the settings file)
+    #[arg(long)]
+    token_file: Option<PathBuf>,
+    /// Check everything and show what would be restored, without writing anything
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    role: Role,
+    /// Restore this timeline (default: the live one). Needed when the snapshots fork
+    #[arg(long, conflicts_with = "name")]
+    epoch: Option<u32>,
+    /// Do not reapply the revocations and destructions that followed the restore point
+    #[arg(long)]
+    no_reapply: bool,
+    /// Read unseal shares or the passphrase from standard input, one per line
+    #[arg(long)]
+    unseal_stdin: bool,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Recover {
+    /// Settings file of the most up-to-date surviving node (see holdfastd inspect)
+    #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
+    config: PathBuf,
+    /// Confirm that you accept possible data loss; without this flag nothing is changed
+    #[arg(long, required_unless_present = "dry_run")]
+    i_accept_loss: bool,
+    /// Check everything and show what would be kept, without recovering
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    role: Role,
+    /// A new, empty node to add as a member (repeatable); more can join later
+    #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
+    nodes: Vec<NodePlan>,
+    /// Output of `holdfastd inspect` on another surviving node; recovery is refused if that one is newer (repeatable)
+    #[arg(long = "survivor", value_name = "FILE")]
+    survivors: Vec<PathBuf>,
+    /// Read unseal shares or the passphrase from standard input, one per line
+    #[arg(long)]
+    unseal_stdin: bool,
+}
+
+#[derive(clap::Args)]
+struct Role {
+    /// Create a test copy even if the old cluster is gone: it changes no database, store or backup, and sends no alerts or audit streams
+    #[arg(long, visible_alias = "without-sinks")]
+    test_copy: bool,
+    /// Go live even if the old cluster still runs, and fence it. A test copy in the data directory is discarded
+    #[arg(long, conflicts_with = "test_copy")]
+    take_over: bool,
+}
+
+impl Role {
+    fn intent(&self) -> Intent {
+        match (self.test_copy, self.take_over) {
+            (true, _) => Intent::TestCopy,
+            (false, true) => Intent::TakeOver,
+            (false, false) => Intent::LiveIfAlone,
+        }
+    }
+}
+
+impl Restore {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let wish = Wish {
+            from: self.from,
+            at: parse_point(self.at_revision, self.at_time.as_deref())?,
+            name: self.name,
+            others: self.nodes,
+            kit: self.kit,
+            token_file: self.token_file.unwrap_or_else(|| self.config.with_file_name("root-token")),
+            dry_run: self.dry_run,
+            intent: self.role.intent(),
+            epoch: self.epoch,
+            reapply: !self.no_reapply,
+        };
+        run_restore(&self.config, &wish, self.unseal_stdin, self.json)
+    }
+}
+
+impl Recover {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let survivors = self.survivors.iter().map(|file| read_holding(file)).collect::<Result<Vec<Holding>, Failure>>()?;
+        let dry_run = self.dry_run || !self.i_accept_loss;
+        let options = RecoverOptions { others: self.nodes, survivors, intent: self.role.intent(), dry_run };
+        let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
+        let mut progress = |_: &str, _: u64, _: u64| ();
+        let report = runtime()?.block_on(restore::recover(&config, &ambient, texts, &options, &mut progress)).map_err(failed)?;
+        say(&serde_json::to_string_pretty(&report).map_err(failed)?);
+        warn_of_test_copy(report.live_owner.as_deref());
+        Ok(())
+    }
+}
+
+/// A script that reads the JSON may expect a live cluster.
+fn warn_of_test_copy(live_owner: Option<&str>) {
+    if let Some(owner) = live_owner {
+        let _ = writeln!(std::io::stderr(), "warning: {}", activation(owner));
+    }
+}
+
+/// As of when to restore.
+fn parse_point(at_revision: Option<u64>, at_time: Option<&str>) -> Result<Point, Failure> {
+    let Some(time) = at_time else { return Ok(at_revision.map_or(Point::Newest, Point::Revision)) };
+    let time: jiff::Timestamp =
+        time.parse().map_err(|_| usage(format!("invalid --at-time {time:?}: write it as 2026-11-22T10:00:00Z")))?;
+    Ok(Point::Time(u64::try_from(time.as_microsecond()).unwrap_or(0)))
+}
+
+fn read_holding(file: &Path) -> Result<Holding, Failure> {
+    let bytes = std::fs::read(file).map_err(|error| usage(format!("--survivor {}: {error}", file.display())))?;
+    serde_json::from_slice(&bytes)
+        .map_err(|error| usage(format!("--survivor {} is not from holdfastd inspect: {error}", file.display())))
+}
+
+fn run_restore(path: &Path, wish: &Wish, unseal_stdin: bool, json: bool) -> Result<(), Failure> {
+    let (config, texts) = offline(path, unseal_stdin)?;
+    let started = std::time::Instant::now();
+    let mut last = (String::new(), 0);
+    let mut progress = |doing: &str, done: u64, total: u64| {
+        let percent = done.saturating_mul(100) / total.max(1);
+        if (last.0.as_str(), last.1) != (doing, percent / 10) {
+            last = (doing.to_owned(), percent / 10);
+            let _ = writeln!(std::io::stderr(), "{doing}: {percent} %");
+        }
+    };
+    let ambient = Ambient::real();
+    let restored = restore::restore(&config, &ambient, texts, wish, &mut progress);
+    let report = runtime()?.block_on(restored).map_err(failed)?;
+    if json {
+        say(&serde_json::to_string_pretty(&report).map_err(failed)?);
+        warn_of_test_copy(report.live_owner.as_deref());
+    } else {
+        say(&describe(&report, started.elapsed().as_secs_f64()));
+    }
+    Ok(())
+}
