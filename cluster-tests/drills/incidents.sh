@@ -301,7 +301,7 @@ holdfast snapshot save
 mkdir -p seal
 cp kit/node1/seal.json kit/node1/seal.key seal/'
     for machine in "${nodes[@]}"; do lose "$machine"; done
-    page=ops/docs/operate/recovery.md
+    page=ops/docs/operate/region-loss.md
     walk on desk "Restore a lost cluster"
     page=ops/docs/operate/install.md
     for machine in "${nodes[@]}"; do walk on "$machine" "Start each node"; done
