@@ -97,10 +97,26 @@ fn with_urls(terms: &PkiTerms, change: impl Fn(&Vec<String>) -> Vec<String>) -> 
 /// # Errors
 /// When the draft has characters that no certificate has.
 pub(crate) fn root(draft: &Draft, key: &Key, terms: &PkiTerms, serial: &SerialNumber) -> Made<Vec<u8>> {
+    let signed = root_params(draft, terms, serial)?.self_signed(key.pair()).map_err(unsigned)?;
+    Ok(signed.der().to_vec())
+}
+
+/// As [`root`], with the key identifier and the exact subject of an earlier certificate, so that what that has signed still verifies.
+pub(crate) fn renewed_root(
+    draft: &Draft,
+    (old, key): (&Requested, &Key),
+    terms: &PkiTerms,
+    serial: &SerialNumber,
+) -> Made<Vec<u8>> {
+    let mut params = root_params(draft, terms, serial)?;
+    old.identity.apply(&mut params, true);
+    Ok(params.self_signed(key.pair()).map_err(unsigned)?.der().to_vec())
+}
+
+fn root_params(draft: &Draft, terms: &PkiTerms, serial: &SerialNumber) -> Made<CertificateParams> {
     // The id of a root follows from its whole certificate, so its own URLs cannot contain it.
     let without_id = |urls: &Vec<String>| urls.iter().filter(|url| !url.contains(ISSUER_ID)).cloned().collect();
-    let signed = params(draft, &with_urls(terms, without_id), serial)?.self_signed(key.pair()).map_err(unsigned)?;
-    Ok(signed.der().to_vec())
+    params(draft, &with_urls(terms, without_id), serial)
 }
 
 /// A certificate for this key, as DER.

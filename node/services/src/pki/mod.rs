@@ -18,9 +18,9 @@ pub(crate) use keys::Key;
 pub use keys::certificate_pem;
 pub use lists::Lists;
 pub use making::sign;
-pub(crate) use making::{check_issuer, crl, request, root, serial, sign_request};
-pub(crate) use reading::{Requested, bundle, issuer, requested, self_issued};
-pub use reading::{certificate, has_key_usage, is_key_of, is_root, serial_of};
+pub(crate) use making::{check_issuer, crl, renewed_root, request, root, serial, sign_request};
+pub(crate) use reading::{Requested, bundle, issuer, repeated, requested, self_issued};
+pub use reading::{certificate, has_key_usage, is_key_of, is_root, serial_of, validity_ms};
 pub(crate) use signature::is_signed_by;
 
 #[cfg(test)]

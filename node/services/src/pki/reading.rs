@@ -85,6 +85,22 @@ fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, String> {
     }
 }
 
+/// When the certificates in a PEM text are valid, in milliseconds since 1970. A chain expires with its first certificate to expire, and a
+/// bundle of CAs with its last.
+#[must_use]
+pub fn validity_ms(text: &str) -> Option<std::ops::Range<u64>> {
+    let text = normalized(text);
+    let sections: Vec<_> = rustls_pki_types::CertificateDer::pem_slice_iter(text.as_bytes()).map_while(Result::ok).collect();
+    let certificates: Vec<_> = sections.iter().filter_map(|der| parsed(der).ok()).collect();
+    let periods =
+        certificates.iter().map(|one| stamp(one.validity().not_before).as_ms()..stamp(one.validity().not_after).as_ms());
+    if certificates.iter().all(|one| one.tbs_certificate.is_ca()) {
+        periods.max_by_key(|period| period.end)
+    } else {
+        periods.min_by_key(|period| period.end)
+    }
+}
+
 /// The serial number of a certificate.
 ///
 /// # Errors
@@ -207,6 +223,12 @@ pub(crate) fn self_issued(text: &str) -> Result<Requested, String> {
     if certificate.subject().as_raw() != certificate.issuer().as_raw() {
         return Err("given certificate is not self-issued".to_owned());
     }
+    repeated(&der)
+}
+
+/// A request for the same key, subject, constraints and period as the certificate of an authority.
+pub(crate) fn repeated(der: &[u8]) -> Result<Requested, String> {
+    let certificate = parsed(der)?;
     let key = public_key(certificate.public_key().raw)?;
     let constraints = certificate.basic_constraints().ok().flatten();
     let path_length = constraints.and_then(|found| found.value.path_len_constraint).and_then(|length| u8::try_from(length).ok());

@@ -1,6 +1,7 @@
 //! `holdfast pki`: the everyday jobs of an X.509 certificate authority (CA).
 
 mod issue;
+mod renew;
 mod role;
 
 use clap::{Args, Subcommand};
@@ -19,6 +20,8 @@ use crate::{
 pub(crate) enum Command {
     /// Create a root CA, whose key stays in the cluster.
     Create(Create),
+    /// Renew the certificate of a CA, with the same key and subject.
+    Renew(renew::Renew),
     /// Manage roles, which limit the names and lifetimes of certificates.
     #[command(subcommand)]
     Role(role::Command),
@@ -75,6 +78,7 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Command::Create(command) => command.run(session).await,
+            Command::Renew(command) => command.run(session).await,
             Command::Role(command) => command.run(session).await,
             Command::Issue(command) => command.run(session).await,
             Command::Sign(command) => command.run(session).await,

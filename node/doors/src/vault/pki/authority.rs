@@ -44,6 +44,7 @@ pub(super) async fn generate(desk: &Desk<'_>, kind: &str, intermediate: bool) ->
         key_name: call.text("key_name")?.unwrap_or_default(),
         key,
         key_only: false,
+        renews: String::new(),
     };
     let made = desk.service().create(asked).await?.into_inner();
     let key = made.key.clone().unwrap_or_default();

@@ -2,11 +2,11 @@
 
 use super::bench::Bench;
 use super::{PkiService, show, wishes};
-use crate::pki::{Key, bundle, check_issuer, issuer, request, root, serial};
+use crate::pki::{Key, bundle, check_issuer, is_root, issuer, renewed_root, repeated, request, root, serial};
 use crate::request::Caller;
 use crate::transit::pem;
 use node_core::status::Refused;
-use node_domain::areas::pki::{Adding, Authority, CaKey, Issuer, PkiAsk, PkiKeyKind, PkiRole};
+use node_domain::areas::pki::{Adding, Authority, CaKey, Issuer, PkiAsk, PkiKeyKind, PkiRole, Wish};
 use node_domain::ids::PkiName;
 use node_domain::{Answer, Rejection, limits};
 use proto::v1;
@@ -105,6 +105,9 @@ impl PkiService {
 }
 
 fn create(bench: &Bench, message: &v1::CreatePkiRequest) -> Result<Created, Rejection> {
+    if !message.renews.is_empty() {
+        return renew(bench, message);
+    }
     let (key, kept) = key(bench, message)?;
     if message.key_only {
         return Ok(Created { key: kept, issuer: None, request: String::new(), private_key: key.pem() });
@@ -125,6 +128,45 @@ fn create(bench: &Bench, message: &v1::CreatePkiRequest) -> Result<Created, Reje
     let der = root(&draft, &key, &bench.authority.terms(), &number).map_err(Rejection::Invalid)?;
     let issuer = issuer(&der, &message.issuer_name).map_err(Rejection::NodeFault)?;
     Ok(Created { key: kept, issuer: Some(issuer), request: String::new(), private_key: key.pem() })
+}
+
+/// A new certificate for an existing issuer, or the request for one.
+fn renew(bench: &Bench, message: &v1::CreatePkiRequest) -> Result<Created, Rejection> {
+    let ttl_ms = message.wish.as_ref().map_or(0, |wish| wish.ttl_ms);
+    let v1::CreatePkiRequest { environment, authority, intermediate, issuer_name, renews, wish, .. } = message.clone();
+    let wish = wish.map(|_| v1::CertificateWish { ttl_ms, ..Default::default() });
+    if *message
+        != (v1::CreatePkiRequest { environment, authority, wish, intermediate, issuer_name, renews, ..Default::default() })
+    {
+        return Err(Rejection::invalid(
+            "a renewal keeps the key, subject and constraints: set only the lifetime and the issuer name",
+        ));
+    }
+    let old = bench.authority.issuer(&message.renews).ok_or_else(|| Rejection::not_found("issuer", &message.renews))?;
+    let kept = bench.authority.keys.get(&old.key).ok_or_else(|| Rejection::not_found("key of the issuer", &message.renews))?;
+    if old.revoked.is_some() {
+        return Err(Rejection::invalid("a revoked issuer cannot be renewed: create one with a new key"));
+    }
+    if !intermediate && !is_root(&old.certificate) {
+        return Err(Rejection::invalid("the issuer is not a root: set `intermediate`, and have its parent sign the request"));
+    }
+    let (key, same) = (bench.open(kept)?, repeated(&old.certificate).map_err(Rejection::Invalid)?);
+    if let Some(what) = &same.left_out {
+        return Err(Rejection::invalid(format!(
+            "the certificate has content that Holdfast cannot repeat ({what}): import a new one"
+        )));
+    }
+    let ttl_ms = if ttl_ms > 0 { ttl_ms } else { old.ends.as_ms().saturating_sub(old.begins.as_ms()) };
+    let wish = bench.within_mount(Wish { ttl_ms, begins: None, ends: None, ..same.wish.clone() }, ROOT_MS);
+    let draft = PkiRole::boundless(None).draft(&wish, bench.now, None)?;
+    let created = Created { key: CaKey::clone(kept), issuer: None, request: String::new(), private_key: String::new().into() };
+    if intermediate {
+        let der = request(&draft, &key).map_err(Rejection::Invalid)?;
+        return Ok(Created { request: pem("CERTIFICATE REQUEST", &der).to_string(), ..created });
+    }
+    let number = serial(bench.door.sealing.entropy());
+    let der = renewed_root(&draft, (&same, &key), &bench.authority.terms(), &number).map_err(Rejection::Invalid)?;
+    Ok(Created { issuer: Some(issuer(&der, &message.issuer_name).map_err(Rejection::NodeFault)?), ..created })
 }
 
 /// A new key, or the key of this authority that the request names.

@@ -37,6 +37,7 @@ pub(super) fn authority((environment, name): &Place, known: &Authority, index: u
 
 pub(super) fn issuer(known: &Authority, issuer: &Issuer) -> v1::PkiIssuer {
     v1::PkiIssuer {
+        is_root: crate::pki::is_root(&issuer.certificate),
         id: issuer.id.to_string(),
         name: issuer.name.clone(),
         subject: issuer.subject.clone(),

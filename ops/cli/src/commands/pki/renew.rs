@@ -1,0 +1,94 @@
+//! `holdfast pki renew`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use proto_client::v1;
+use serde_json::json;
+
+use crate::{
+    exit::{Doing, Exit, Failure},
+    input,
+    output::time,
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast pki renew web -e production
+  holdfast pki renew issuing -e production > issuing.csr
+  holdfast pki renew issuing -e production --signed issuing.pem
+
+A root is renewed at once. Give clients its new certificate before the old one expires.
+For an intermediate CA, this prints a signing request. Have its parent sign that, and pass the result with --signed.";
+
+/// The CA to renew.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Renew {
+    /// Name of the CA.
+    authority: String,
+    /// Id or name of the issuer certificate, if the CA has several (default: its default issuer).
+    #[arg(long)]
+    issuer: Option<String>,
+    /// Lifetime of a root's new certificate (default: that of the old one).
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with = "signed")]
+    ttl: Option<u64>,
+    /// The new certificate of an intermediate CA, as its parent has signed it (PEM).
+    #[arg(long, value_name = "FILE")]
+    signed: Option<PathBuf>,
+}
+
+impl Renew {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let (client, environment, authority) = (session.client().await?, session.environment()?, self.authority.clone());
+        let place = v1::PkiRequest { environment: environment.clone(), authority: authority.clone(), part: String::new() };
+        let doing = || format!("renew the CA {}", self.authority);
+        let refusal = |exit, why: &'static str| Failure::new(exit, format!("cannot {}", doing()), why);
+        let before = client.pki().get(place.clone()).await.doing(doing)?;
+        let wanted = self.issuer.as_deref().filter(|name| *name != "default").unwrap_or(&before.issuer);
+        let old = before.issuers.iter().find(|issuer| is_named(issuer, wanted));
+        let old = old.ok_or_else(|| refusal(Exit::NotFound, "it has no such issuer certificate"))?;
+        let new = if let Some(path) = &self.signed {
+            let bundle = input::pem_of(path)?.to_string();
+            let request = v1::ImportPkiRequest { environment, authority, bundle, signed: true, ..Default::default() };
+            let imported = client.pki().import(request).await.doing(doing)?;
+            let ids = [imported.issuers, imported.known_issuers].concat();
+            let issuers = client.pki().get(place.clone()).await.doing(doing)?.issuers;
+            let new =
+                issuers.into_iter().find(|new| ids.contains(&new.id) && new.key == old.key && new.ends_at_ms > old.ends_at_ms);
+            new.ok_or_else(|| refusal(Exit::Conflict, "the file has no certificate for the same key that expires later"))?
+        } else {
+            if self.ttl.is_some() && !old.is_root {
+                return Err(refusal(Exit::Usage, "the parent sets the lifetime of an intermediate CA; omit --ttl"));
+            }
+            let wish = self.ttl.map(|ttl_ms| v1::CertificateWish { ttl_ms, ..Default::default() });
+            let (intermediate, renews) = (!old.is_root, old.id.clone());
+            let request = v1::CreatePkiRequest { environment, authority, wish, intermediate, renews, ..Default::default() };
+            let v1::CreatePkiResponse { issuer, request, .. } = client.pki().create(request).await.doing(doing)?;
+            let Some(new) = issuer else {
+                session.out.note("have the parent CA sign this request, then repeat the command with --signed FILE");
+                return session.out.show(&json!({ "request": request }), |out| writeln!(out, "{}", request.trim_end()));
+            };
+            new
+        };
+        let roles = client.pki().list_roles(place.clone()).await.doing(doing)?.roles;
+        for role in roles.into_iter().filter(|role| is_named(old, &role.issuer)) {
+            client.pki().put_role(v1::PkiRole { issuer: new.id.clone(), ..role }).await.doing(doing)?;
+        }
+        if before.issuer == old.id {
+            let v1::PkiRequest { environment, authority, .. } = place;
+            let request = v1::ConfigurePkiRequest { environment, authority, issuer: Some(new.id.clone()), ..Default::default() };
+            client.pki().configure(request).await.doing(doing)?;
+        }
+        if old.is_root {
+            session.out.note(&format!("clients need the new certificate by {}", time::local(old.ends_at_ms)));
+        }
+        let answer = json!({ "name": self.authority, "certificate": new.certificate, "expires": time::utc(new.ends_at_ms) });
+        session.out.done(&answer, &format!("renewed the CA {}, valid until {}", self.authority, time::local(new.ends_at_ms)))
+    }
+}
+
+fn is_named(issuer: &v1::PkiIssuer, name: &str) -> bool {
+    !name.is_empty() && (issuer.id == name || issuer.name == name)
+}
