@@ -25,6 +25,8 @@ use filter::filled;
 use names::{common_name, security_id};
 use session::{Search, Session, Way};
 
+const BIND_ADVICE: &str = "correct binddn and bindpass";
+
 /// How long it may take to let somebody in, with all that is asked for that.
 const LIMIT: Duration = Duration::from_secs(20);
 /// How long a server may take to answer one question, or to be reached, whatever the settings say.
@@ -252,6 +254,12 @@ impl Directory {
         Err(last)
     }
 
+    /// Whether the server rejected Holdfast's own login, and not a user's.
+    #[must_use]
+    pub fn rejected_own_login(fault: &Fault) -> bool {
+        matches!(fault, Fault::Refused(why) if why.ends_with(BIND_ADVICE))
+    }
+
     /// Whether somebody in particular looks for people.
     fn has_finder(&self) -> bool {
         !self.finder.user.is_empty() && !self.finder.password.expose().is_empty()
@@ -265,7 +273,7 @@ impl Directory {
         if session.lets_in(user, &password).await? {
             return Ok(());
         }
-        Err(Fault::Refused(format!("the LDAP server {} rejected the bind as {user}: correct binddn and bindpass", self.url)))
+        Err(Fault::Refused(format!("the LDAP server {} rejected the bind as {user}: {BIND_ADVICE}", self.url)))
     }
 
     async fn groups_of(&self, session: &mut Session, entry: &str, name: &str) -> Result<BTreeSet<String>, Fault> {

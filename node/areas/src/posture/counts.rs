@@ -19,6 +19,8 @@ pub(super) struct Counts {
     pub(super) overdue: u64,
     pub(super) pending_rotations: u64,
     pub(super) failing_rotations: u64,
+    /// Overdue secrets that have a schedule. Only health shows this.
+    pub(super) late: usize,
 }
 
 impl Counts {
@@ -27,21 +29,23 @@ impl Counts {
         let (state, now, mut counts) = (viewer.state(), viewer.now, Counts::default());
         for home in state.environments().filter(|home| only.is_none_or(|only| *only == home.about.name)) {
             let name = &home.about.name;
-            let (rotation, mut timings) = (state.rotation().of(name), Timings::new(state, name, now));
+            let (rotation, mut timings) = (state.rotation().of(name), Timings::new(state, &viewer.dates, name, now));
             for secret in viewer.secrets(home) {
                 let (timing, run) = (timings.of(secret), rotation.runs.get(&secret.id));
                 let is_expiring =
-                    matches!(timing, Timing::Dated(_, Some(Stage::Expiring)) | Timing::Expires(_, Some(Stage::Expiring)));
+                    matches!(timing, Timing::Dated(_, Some(Stage::Expiring)) | Timing::Expires(_, Some(Stage::Expiring)))
+                        || matches!(timing, Timing::Embedded(deadline) if !deadline.has_passed());
                 let is_due = match timing {
-                    Timing::Scheduled(due) => due <= now,
+                    Timing::Scheduled(due, _) => due <= now,
                     Timing::Dated(_, Some(_)) => state.expiry_step(name, secret, now) == Some(ExpiryStep::Rotate),
                     _ => false,
                 };
                 let is_started = rotation.wishes.contains_key(&secret.id) || run.is_some_and(|run| !run.is_finished());
                 counts.secrets += 1;
-                counts.scheduled += u64::from(matches!(timing, Timing::Scheduled(_)));
+                counts.scheduled += u64::from(matches!(timing, Timing::Scheduled(..)));
                 counts.expiring += u64::from(is_expiring);
-                counts.overdue += u64::from(timing.is_overdue(now));
+                counts.overdue += u64::from(timing.is_overdue());
+                counts.late += usize::from(matches!(timing, Timing::Scheduled(_, true)));
                 counts.pending_rotations += u64::from(is_due || is_started);
                 counts.failing_rotations += u64::from(run.is_some_and(|run| run.failures > 0));
             }

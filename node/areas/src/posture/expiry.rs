@@ -18,9 +18,9 @@ impl ExpiryService {
         let only = convert::optional(&message.environment, EnvironmentName::parse);
         let command = only.clone().map(|environment| posture(PostureCommand::ExpiryStatus { environment }));
         let done = self.0.services().submit(&caller, &message, command).await?;
-        let (viewer, only) = (Viewer::caller(&caller, &done.view)?, only?);
+        let (viewer, only) = (Viewer::caller(&self.0, &caller, &done.view)?, only?);
         let counts = self.0.scan(move || Counts::of(&viewer, only.as_ref())).await?;
-        let Counts { secrets, scheduled, expiring, overdue, pending_rotations, failing_rotations } = counts;
+        let Counts { secrets, scheduled, expiring, overdue, pending_rotations, failing_rotations, .. } = counts;
         let (settings, index) = (Some(settings(&done.view.state)), done.index);
         Ok(v1::ExpiryStatus { secrets, scheduled, expiring, overdue, pending_rotations, failing_rotations, settings, index })
     }

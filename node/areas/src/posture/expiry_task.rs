@@ -34,7 +34,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
         next_scan = Instant::now() + Duration::from_millis(view.state.secret_count()).min(PAUSE_MAX);
         let leads = shared.context.replica.leads() && view.state.check_level(Operation::ExpiryRotate).is_ok();
         let now = shared.now(&view.state);
-        let viewer = Viewer::cluster(view, now);
+        let viewer = Viewer::cluster(&shared, view, now);
         let scanned = raft::offload(move || {
             let homes = viewer.state().environments().filter(|_| leads);
             (Counts::of(&viewer, None), homes.flat_map(|home| steps(&viewer, home)).take(STEPS_MAX).collect::<Vec<_>>())
@@ -42,6 +42,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
         let Ok((counts, steps)) = scanned.await else { return };
         *shared.counts.lock() = Some(counts);
         metrics::set_counts(counts);
+        shared.services().rotation.set_late(counts.late);
         for step in steps {
             if let Err(why) = submit(shared.services(), "expiry", AreaUpkeep::Posture(step)).await {
                 tracing::warn!(why, "a rotation or notice for expiring secrets was not recorded; it will be retried");

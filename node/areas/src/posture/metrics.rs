@@ -1,14 +1,21 @@
 //! Metrics of expiry and the PDCA cycle. `cargo xtask bless` adds the table to `ops/docs/reference/metrics.md`.
 
 use super::counts::Counts;
+use super::findings::{Finding, Kind};
 use node_domain::State;
 use node_domain::areas::posture::{Phase, TaskState};
+use node_domain::guard::Severity;
 use node_services::counted::{Metric, gauge};
 
 pub(super) const METRICS: &[Metric] = &[
     gauge("holdfast_secrets_expiring", "", "Secrets within the lead time of their type's date or of their TTL"),
-    gauge("holdfast_secrets_overdue", "", "Secrets past their type's date, or a day late on their schedule"),
+    gauge("holdfast_secrets_overdue", "", "Secrets past their own or their type's date, or late for their schedule"),
     gauge("holdfast_rotations_pending", "", "Rotations that are requested, due or running"),
+    gauge(
+        "holdfast_open_findings",
+        "kind, severity",
+        "Current posture findings about exposures, deadlines, capacity and backups",
+    ),
     gauge("holdfast_posture_findings", "severity", "Findings that the last completed PDCA cycle left"),
     gauge("holdfast_pdca_tasks", "state", "Tasks of the last completed PDCA cycle"),
     gauge("holdfast_pdca_last_cycle_timestamp_seconds", "", "When the last PDCA cycle was completed"),
@@ -20,6 +27,15 @@ pub(super) fn set_counts(counts: Counts) {
     ::metrics::gauge!("holdfast_secrets_expiring").set(counts.expiring as f64);
     ::metrics::gauge!("holdfast_secrets_overdue").set(counts.overdue as f64);
     ::metrics::gauge!("holdfast_rotations_pending").set(counts.pending_rotations as f64);
+}
+
+pub(super) fn set_findings(findings: &[Finding]) {
+    for kind in Kind::all().filter(|kind| kind.is_monitored()) {
+        for severity in [Severity::Warning, Severity::Critical] {
+            let count = findings.iter().filter(|found| (found.kind, found.severity) == (kind, severity)).count();
+            ::metrics::gauge!("holdfast_open_findings", "kind" => kind.word(), "severity" => severity.word()).set(count as f64);
+        }
+    }
 }
 
 /// Every node reports them, so an alert rule does not depend on which one leads.

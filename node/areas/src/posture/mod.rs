@@ -2,18 +2,25 @@
 
 mod access_review;
 mod counts;
+mod deadline;
 pub(crate) mod expiry;
 mod expiry_task;
 mod findings;
+mod groups;
+mod indicators;
 mod maintenance;
 mod metrics;
+mod monitor;
+mod notices;
 pub(crate) mod pdca;
 mod report;
 mod service;
 mod timing;
+mod value_dates;
 mod viewer;
 
 pub(crate) use timing::rotation_counts;
+pub(crate) use value_dates::ValueDates;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext, NodeParts};
 use node_domain::State;
@@ -55,12 +62,15 @@ impl Feature for Posture {
         let shared = &self.0;
         vec![
             Box::pin(expiry_task::run(shared.clone())),
+            Box::pin(monitor::run(shared.clone())),
             Box::pin(pdca::run_schedule(shared.clone())),
             Box::pin(pdca::save_snapshots(shared.clone())),
         ]
     }
 
     fn indicators(&self, _state: &State, _now: Stamp) -> Vec<Indicator> {
-        vec![counts::indicator(*self.0.counts.lock())]
+        let mut indicators = self.0.indicators.lock().clone();
+        indicators.push(counts::indicator(*self.0.counts.lock()));
+        indicators
     }
 }

@@ -6,7 +6,7 @@ use super::viewer::Viewer;
 use node_domain::Rejection;
 use node_domain::areas::posture::limits::{PERIOD_MS_MAX, PERIOD_MS_MIN};
 use node_domain::areas::posture::{Measurement, PostureCommand};
-use node_domain::ids::EnvironmentName;
+use node_domain::ids::{EnvironmentName, Stamp};
 use node_domain::operation::Operation;
 use node_services::api::convert;
 use node_services::request::{Call, Caller, Reply};
@@ -23,12 +23,13 @@ impl PostureService {
         let scope = convert::check_count("findings", limit, LISTED_MAX).and_then(|()| parse(&message));
         let command = scope.clone().map(|scope| posture(PostureCommand::Report { environment: scope.environment }));
         let done = self.0.services().submit(&caller, &message, command).await?;
-        let viewer = Viewer::caller(&caller, &done.view)?;
+        let viewer = Viewer::caller(&self.0, &caller, &done.view)?;
         let mut survey = findings::survey(&self.0, viewer.clone(), scope?).await?;
         self.inspect_values(&caller, &viewer, &mut survey).await?;
         survey.sort();
         Ok(v1::PostureReport {
             counts: Some(show_counts(&survey.measurement())),
+            groups: super::groups::of(&survey.findings, &message),
             omitted: survey.findings.len().saturating_sub(limit) as u64,
             not_checked: survey.not_checked(),
             findings: survey.findings.into_iter().take(limit).map(show).collect(),
@@ -95,6 +96,8 @@ fn show(finding: Finding) -> v1::PostureFinding {
         owner: finding.owner,
         detail: finding.detail,
         fix: finding.fix,
+        needs: finding.needs.to_owned(),
+        due_at_ms: finding.due.map_or(0, Stamp::as_ms),
         action: finding.task.map_or("", |(action, _)| action.word()).to_owned(),
     }
 }

@@ -1,12 +1,14 @@
 //! The gRPC services of this area, and what they share with its background tasks.
 
 use super::counts::Counts;
+use super::value_dates::ValueDates;
 use crate::feature::{FeatureContext, NodeParts};
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::posture::PostureCommand;
 use node_domain::ids::Stamp;
 use node_domain::{Answer, Command, State};
+use node_services::health::Indicator;
 use node_services::request::{Done, Reply, ServiceContext, served};
 use parking_lot::Mutex;
 use proto::v1;
@@ -22,6 +24,9 @@ pub(super) struct Shared {
     pub(super) parts: OnceLock<NodeParts>,
     /// The result of the expiry task's latest scan.
     pub(super) counts: Mutex<Option<Counts>>,
+    /// The health indicators of the monitor's latest scan.
+    pub(super) indicators: Mutex<Vec<Indicator>>,
+    pub(super) dates: Arc<ValueDates>,
     /// A cycle has asked this node for a snapshot.
     pub(super) snapshot_wanted: Notify,
     scans: Arc<Semaphore>,
@@ -35,7 +40,16 @@ pub(super) struct MaintenanceService(pub(super) Arc<Shared>);
 impl Shared {
     pub(super) fn new(context: FeatureContext) -> Shared {
         let scans = Arc::new(Semaphore::new(SCANS_MAX));
-        Shared { context, parts: OnceLock::new(), counts: Mutex::new(None), snapshot_wanted: Notify::new(), scans }
+        let (indicators, dates) = (Mutex::new(super::indicators::of(&[])), Arc::new(ValueDates::new(&context.services)));
+        Shared {
+            context,
+            parts: OnceLock::new(),
+            counts: Mutex::new(None),
+            indicators,
+            dates,
+            snapshot_wanted: Notify::new(),
+            scans,
+        }
     }
 
     pub(super) fn services(&self) -> &ServiceContext {

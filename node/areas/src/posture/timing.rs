@@ -1,20 +1,24 @@
-//! When a secret has to change: by its schedule, by its TTL or by its type.
+//! When a secret has to change: by its schedule, by its TTL, by the date in its value or by its type.
 
+use super::deadline::Deadline;
+use super::value_dates::ValueDates;
+use node_domain::State;
 use node_domain::areas::posture::Stage;
-use node_domain::ids::{EnvironmentName, Stamp};
+use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::vault_settings::is_setting;
 use node_domain::rotation::{Home, Target, When};
-use node_domain::secret::Secret;
+use node_domain::secret::{Secret, SecretType};
 use node_domain::state::Environment;
-use node_domain::{State, limits};
 use node_services::rotation::calendar::Calendar;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 /// What decides when a secret's current value is replaced. The stage is `None` before the lead time.
 #[derive(Clone, Copy)]
 pub(super) enum Timing {
-    /// Its schedule rotates it then.
-    Scheduled(Stamp),
+    /// Its schedule rotates it then. The flag says whether that rotation is late.
+    Scheduled(Stamp, bool),
+    /// The certificate or JWT in it expires soon, or has expired.
+    Embedded(Deadline),
     /// It becomes unreadable then.
     Expires(Stamp, Option<Stage>),
     /// Its type makes it due then.
@@ -28,14 +32,17 @@ pub(super) struct Timings<'a> {
     environment: EnvironmentName,
     rotation: &'a Home,
     now: Stamp,
+    dates: &'a ValueDates,
+    /// What Holdfast itself logs in or signs with, without a read in the audit log.
+    pub(super) own: HashSet<&'a SecretPath>,
     calendars: HashMap<&'a Target, Option<Calendar>>,
 }
 
 impl Timing {
-    /// A schedule gets a day, as in the health indicator `rotation`.
-    pub(super) fn is_overdue(self, now: Stamp) -> bool {
+    pub(super) fn is_overdue(self) -> bool {
         match self {
-            Timing::Scheduled(due) => now >= due.plus_ms(limits::LATE_MS),
+            Timing::Scheduled(_, is_late) => is_late,
+            Timing::Embedded(deadline) => deadline.has_passed(),
             Timing::Dated(_, stage) => stage == Some(Stage::Overdue),
             Timing::Expires(..) | Timing::Undated => false,
         }
@@ -43,26 +50,41 @@ impl Timing {
 }
 
 impl<'a> Timings<'a> {
-    pub(super) fn new(state: &'a State, environment: &EnvironmentName, now: Stamp) -> Timings<'a> {
-        Timings {
-            state,
-            environment: environment.clone(),
-            rotation: state.rotation().of(environment),
-            now,
-            calendars: HashMap::new(),
-        }
+    pub(super) fn new(state: &'a State, dates: &'a ValueDates, environment: &EnvironmentName, now: Stamp) -> Timings<'a> {
+        let rotation = state.rotation().of(environment);
+        let administrators = rotation.connections.values().filter_map(|connection| connection.admin.as_ref());
+        let authorities = rotation.schedules.values().filter_map(|schedule| schedule.generator.authority.as_ref());
+        let logins = state.areas().stores.of(environment).stores.values().filter_map(|store| store.credential.as_ref());
+        let own = administrators.chain(authorities).chain(logins).collect();
+        Timings { state, environment: environment.clone(), rotation, now, dates, own, calendars: HashMap::new() }
     }
 
     pub(super) fn of(&mut self, secret: &Secret) -> Timing {
+        let (planned, kind) = (self.by_metadata(secret), secret.about.kind);
+        if !matches!(kind, SecretType::Tls | SecretType::Token) && !self.own.contains(&secret.path) {
+            return planned;
+        }
+        let lead_ms = self.state.areas().posture.expiry().lead_ms(kind);
+        let near = self.dates.of(self.state, &self.environment, secret).filter(|deadline| deadline.is_within(lead_ms));
+        let Some(deadline) = near else { return planned };
+        match planned {
+            Timing::Scheduled(date, _) | Timing::Expires(date, Some(_)) if date <= deadline.date() => planned,
+            _ if planned.is_overdue() && !deadline.has_passed() => planned,
+            _ => Timing::Embedded(deadline),
+        }
+    }
+
+    fn by_metadata(&mut self, secret: &Secret) -> Timing {
         let Some(version) = secret.live() else { return Timing::Undated };
         let (expiry, rotation, now) = (self.state.areas().posture.expiry(), self.rotation, self.now);
         let scheduled = self.state.active_schedule(&self.environment, secret).and_then(|schedule| {
             let calendar = self.calendars.entry(&schedule.target).or_insert_with(|| Calendar::of(schedule).ok()).as_ref()?;
-            Some(calendar.opening(calendar.due_of(rotation, expiry, secret)?))
+            let due = calendar.opening(calendar.due_of(rotation, expiry, secret)?);
+            Some((due, now >= due && now >= calendar.late_from(due)))
         });
         let stage = |date| expiry.stage_before(date, (secret.about.kind, version.created), now);
         match (scheduled, secret.end_of(version)) {
-            (Some(due), end) if end.is_none_or(|end| due <= end) => Timing::Scheduled(due),
+            (Some((due, is_late)), end) if end.is_none_or(|end| due <= end) => Timing::Scheduled(due, is_late),
             (_, Some(end)) => Timing::Expires(end, stage(end)),
             _ => expiry.due_of(secret, version).map_or(Timing::Undated, |date| Timing::Dated(date, stage(date))),
         }
@@ -78,8 +100,8 @@ pub(crate) struct RotationCounts {
 }
 
 /// Canaries are never rotated, and the settings of the Vault API are not secrets of users.
-pub(crate) fn rotation_counts(state: &State, home: &Environment, now: Stamp) -> RotationCounts {
-    let (mut timings, mut counts) = (Timings::new(state, &home.about.name, now), RotationCounts::default());
+pub(crate) fn rotation_counts(state: &State, dates: &ValueDates, home: &Environment, now: Stamp) -> RotationCounts {
+    let (mut timings, mut counts) = (Timings::new(state, dates, &home.about.name, now), RotationCounts::default());
     let secrets = home
         .secrets
         .values()
@@ -88,7 +110,7 @@ pub(crate) fn rotation_counts(state: &State, home: &Environment, now: Stamp) -> 
         let timing = timings.of(secret);
         let is_exempt = secret.about.ttl_ms.is_some()
             || timings.rotation.schedule(secret).is_some_and(|schedule| schedule.when == When::Never);
-        counts.overdue += usize::from(timing.is_overdue(now));
+        counts.overdue += usize::from(timing.is_overdue());
         counts.undated += usize::from(matches!(timing, Timing::Undated) && !is_exempt);
     }
     counts

@@ -1,5 +1,7 @@
 //! Who a report is for. It contains only what they may see.
 
+use super::service::Shared;
+use super::value_dates::ValueDates;
 use node_core::engine::View;
 use node_domain::areas::protection::CANARIES_PATH;
 use node_domain::ids::{ClockTime, EnvironmentName, Stamp};
@@ -20,17 +22,18 @@ pub(super) struct Viewer {
     /// `None` is the cluster itself, which sees everything except what depends on values.
     caller: Option<(Token, Option<IpAddr>, ClockTime)>,
     pub(super) now: Stamp,
+    pub(super) dates: Arc<ValueDates>,
 }
 
 impl Viewer {
     /// `view` contains the record of the caller's request.
-    pub(super) fn caller(caller: &Caller, view: &Arc<View>) -> Result<Viewer, Rejection> {
+    pub(super) fn caller(shared: &Shared, caller: &Caller, view: &Arc<View>) -> Result<Viewer, Rejection> {
         let Asking { token, address, now, clock, .. } = caller.asking(view, caller.token_of_answer(view)?);
-        Ok(Viewer { view: view.clone(), caller: Some((token.clone(), address, clock)), now })
+        Ok(Viewer { view: view.clone(), caller: Some((token.clone(), address, clock)), now, dates: shared.dates.clone() })
     }
 
-    pub(super) fn cluster(view: Arc<View>, now: Stamp) -> Viewer {
-        Viewer { view, caller: None, now }
+    pub(super) fn cluster(shared: &Shared, view: Arc<View>, now: Stamp) -> Viewer {
+        Viewer { view, caller: None, now, dates: shared.dates.clone() }
     }
 
     pub(super) fn state(&self) -> &State {

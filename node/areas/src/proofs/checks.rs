@@ -4,7 +4,7 @@
 //! Each starts from everything that its assertion is about. What it cannot judge goes into `not_covered`, so that it never passes unseen.
 
 use super::leavers;
-use crate::posture::rotation_counts;
+use crate::posture::{ValueDates, rotation_counts};
 use node_domain::areas::break_glass::Incident;
 use node_domain::guard::{Alert, AlertKind, Severity};
 use node_domain::identity::Issuer;
@@ -21,7 +21,7 @@ const FAILURES_MAX: usize = 20;
 const LOCKOUT_MS_MIN: u64 = 30 * 60 * 1000;
 
 /// The state includes the record of the request, so its time is the present.
-pub(super) fn run(state: &State, period: Range<Stamp>) -> Vec<v1::ControlCheck> {
+pub(super) fn run(state: &State, dates: &ValueDates, period: Range<Stamp>) -> Vec<v1::ControlCheck> {
     let scope = Scope { state, period, now: state.stamp() };
     vec![
         scope.break_glass_reviews(),
@@ -31,7 +31,7 @@ pub(super) fn run(state: &State, period: Range<Stamp>) -> Vec<v1::ControlCheck> 
         scope.drill(),
         scope.lockout(),
         leavers::test(state),
-        scope.rotation(),
+        scope.rotation(dates),
     ]
 }
 
@@ -131,10 +131,10 @@ impl Scope<'_> {
         check("lockout", [(lockout.period_ms() < LOCKOUT_MS_MIN).then_some(failure)], gap.into_iter().chain(of_providers))
     }
 
-    fn rotation(&self) -> v1::ControlCheck {
+    fn rotation(&self, dates: &ValueDates) -> v1::ControlCheck {
         let (mut results, mut undated) = (Vec::new(), Vec::new());
         for home in self.state.environments() {
-            let (name, counts) = (&home.about.name, rotation_counts(self.state, home, self.now));
+            let (name, counts) = (&home.about.name, rotation_counts(self.state, dates, home, self.now));
             results
                 .push((counts.overdue > 0).then(|| format!("Secrets in {name} are overdue for rotation: {}.", counts.overdue)));
             undated.extend((counts.undated > 0).then(|| format!("{} in {name}", counts.undated)));

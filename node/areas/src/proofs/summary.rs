@@ -56,7 +56,9 @@ pub(super) async fn page(
             Some(coverage::of_period(services, request.from_ms, request.to_ms.saturating_sub(1), Reach::Archive).await?);
         page.checks_version = checks::VERSION;
         let period = Stamp(counts.period_us.start)..Stamp(to_us);
-        (page.copies, page.checks) = offloaded(move || (copies::count(&view.state), checks::run(&view.state, period))).await?;
+        let dates = crate::posture::ValueDates::new(services);
+        (page.copies, page.checks) =
+            offloaded(move || (copies::count(&view.state), checks::run(&view.state, &dates, period))).await?;
     }
     Ok(page)
 }

@@ -11,6 +11,7 @@ pub mod jwt;
 pub mod jwt_rules;
 pub mod key_sets;
 pub mod kubernetes;
+pub mod own_credentials;
 pub(crate) mod passwords;
 pub(crate) mod token_reviews;
 mod tries;

@@ -1,8 +1,7 @@
 //! The indicators: each a judgement of what was seen.
 
 use super::{
-    Grade, Indicator, archive::Archiving, recovery::Recovery, root_token::RootTokens, rotation::Rotations, surroundings::Around,
-    wholeness::Wholeness,
+    Grade, Indicator, archive::Archiving, recovery::Recovery, rotation::Rotations, surroundings::Around, wholeness::Wholeness,
 };
 use node_core::certificates::{Lifetimes, REVOCATIONS, outdated};
 use node_core::clock::agreed::wrong_in_words;
@@ -43,7 +42,6 @@ pub(super) struct Seen {
     pub(super) now: Stamp,
     /// How far this node's clock is ahead of the other members', where it is wrong.
     pub(super) clock_ahead_s: Option<f64>,
-    pub(super) root_tokens: RootTokens,
     pub(super) draining: bool,
     /// Without the standbys.
     pub(super) members: Vec<MemberState>,
@@ -63,7 +61,7 @@ impl Seen {
         all.extend(self.recovery.indicators(self.now));
         all.extend(self.wholeness.indicators());
         all.extend([self.rotation.indicator(), self.archiving.indicator()]);
-        all.extend([self.root_tokens.indicator(), self.files(), self.zones(), self.maintenance()]);
+        all.extend([self.files(), self.zones(), self.maintenance()]);
         all
     }
 
@@ -224,6 +222,7 @@ impl Seen {
     fn maintenance(&self) -> Indicator {
         if self.draining {
             warn("maintenance", "drained: the node accepts no requests".to_owned())
+                .fixed_by(format!("holdfast cluster resume {}", self.status.id))
         } else {
             pass("maintenance", "the node accepts requests".to_owned())
         }
@@ -292,7 +291,6 @@ mod tests {
             log_ahead: Duration::ZERO,
             now: Stamp(1_000_000),
             clock_ahead_s: None,
-            root_tokens: RootTokens::default(),
             draining: false,
             recovery: Recovery::default(),
             surroundings: Around {

@@ -10,9 +10,7 @@ pub mod indicators;
 mod numbers;
 pub mod port;
 mod recovery;
-mod role_ids;
 pub mod room;
-mod root_token;
 mod rotation;
 mod standby;
 mod surroundings;
@@ -35,8 +33,6 @@ use node_domain::ids::Stamp;
 use parking_lot::Mutex;
 use raft::{Replica, Role};
 use recovery::Recovery;
-use role_ids::RoleIdWatch;
-use root_token::RootTokenWatch;
 use rotation::Rotations;
 use serde::Serialize;
 use std::sync::Arc;
@@ -74,8 +70,8 @@ impl Grade {
 /// One thing that was looked at.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Indicator {
-    pub(crate) name: &'static str,
-    pub(crate) status: Grade,
+    pub name: &'static str,
+    pub status: Grade,
     /// For people, whoever they are: no path, no key, nothing that the system said.
     pub(crate) says: String,
     /// The rest, for the log and for callers with a valid token.
@@ -110,12 +106,12 @@ pub struct Report {
     pub(crate) live: bool,
     /// Empty for strangers.
     pub version: &'static str,
-    pub(crate) indicators: Vec<Indicator>,
+    pub indicators: Vec<Indicator>,
 }
 
 impl Indicator {
     /// All that is known of it.
-    pub(crate) fn in_full(&self) -> String {
+    pub fn in_full(&self) -> String {
         self.why.as_ref().map_or_else(|| self.says.clone(), |why| format!("{}: {why}", self.says))
     }
 }
@@ -191,8 +187,6 @@ pub struct Health {
     zone: String,
     backup: BackupConfig,
     surroundings: Arc<Surroundings>,
-    root_tokens: RootTokenWatch,
-    role_ids: RoleIdWatch,
     newest: Mutex<Option<(Instant, Arc<Report>)>>,
 }
 
@@ -200,8 +194,7 @@ impl Health {
     pub fn new(watched: Watched, config: &Config) -> Health {
         let surroundings = Arc::new(Surroundings::of(config));
         let (zone, backup) = (config.node.zone.clone(), config.backup.clone());
-        let (root_tokens, newest) = (RootTokenWatch::default(), Mutex::new(None));
-        Health { watched, zone, backup, surroundings, root_tokens, role_ids: RoleIdWatch::default(), newest }
+        Health { watched, zone, backup, surroundings, newest: Mutex::new(None) }
     }
 
     pub(crate) fn standbys(&self) -> &Arc<Standbys> {
@@ -224,7 +217,7 @@ impl Health {
     }
 
     /// Bypasses the cache, so that the report includes every change that this node has already shown to the caller.
-    pub(crate) async fn current_report(&self) -> Arc<Report> {
+    pub async fn current_report(&self) -> Arc<Report> {
         let report = Arc::new(self.look().await);
         let before = self.newest.lock().replace((Instant::now(), report.clone()));
         report.log_news(before.as_ref().map(|(_, before)| &**before));
@@ -251,7 +244,6 @@ impl Health {
             log_ahead: Duration::from_micros(now.0.saturating_sub(watched.clock.now().0)),
             now,
             clock_ahead_s: watched.clock.wrong_by(),
-            root_tokens: self.root_tokens.newest(&view.state, now),
             draining: watched.gate.is_closed(),
             members: watched.standbys.primary_members(),
             standbys: watched.standbys.ids(),
@@ -259,14 +251,13 @@ impl Health {
             surroundings: self.surroundings.newest(),
             certificates: watched.certificates.lifetimes(&*watched.clock),
             wholeness: Wholeness::of(&watched.repairs),
-            rotation: Rotations::of(&view.state, &watched.rotation, now),
+            rotation: Rotations::of(&view.state, &watched.rotation),
             archiving: Archiving::of(&watched.archive, view.state.areas().archive.newest().0),
         };
         let mut indicators = seen.indicators();
         let not_live = watched.engine.check_live().err().filter(|why| *why != NotLive::Starting);
         indicators.extend(not_live.map(|why| indicators::warn("timeline", why.to_string())));
         indicators.extend(standby::indicator(&watched.standbys.progress()));
-        indicators.extend(self.role_ids.indicator(&view.state));
         indicators.extend(watched.features.indicators(&view.state, now));
         let failed =
             |name| indicators.iter().any(|indicator: &Indicator| indicator.name == name && indicator.status == Grade::Fail);

@@ -3,8 +3,7 @@
 use super::Indicator;
 use super::indicators::{fail, pass, warn};
 use crate::rotation::Pulse;
-use node_domain::ids::Stamp;
-use node_domain::{State, limits, quantity};
+use node_domain::{State, quantity};
 use std::time::Duration;
 
 /// The leader looks several times a second. After so long it has stopped, or hangs.
@@ -17,7 +16,7 @@ pub(super) struct Rotations {
     silence: Option<Duration>,
     /// Rotations whose last try failed.
     failing: usize,
-    /// Those that should have been done a day ago.
+    /// Those that are late for their schedule.
     late: usize,
     /// Old values that could not be shut out when their grace had ended.
     lingering: usize,
@@ -28,13 +27,11 @@ pub(super) struct Rotations {
 }
 
 impl Rotations {
-    pub(super) fn of(state: &State, pulse: &Pulse, now: Stamp) -> Rotations {
-        let mut rotations = Rotations { silence: pulse.silence(), waiting: pulse.waiting(), ..Rotations::default() };
+    pub(super) fn of(state: &State, pulse: &Pulse) -> Rotations {
+        let mut rotations =
+            Rotations { silence: pulse.silence(), late: pulse.late(), waiting: pulse.waiting(), ..Rotations::default() };
         for (_, home) in state.rotation().homes() {
-            for run in home.unfinished() {
-                rotations.failing += usize::from(run.failures > 0);
-                rotations.late += usize::from(now >= run.beginning.due.plus_ms(limits::LATE_MS));
-            }
+            rotations.failing += home.unfinished().filter(|run| run.failures > 0).count();
             rotations.lingering += home.ending().filter(|run| run.failures > 0).count();
             rotations.paused += home.connections.values().filter(|connection| connection.is_paused).count();
         }
@@ -49,7 +46,7 @@ impl Rotations {
         }
         let words = if late > 0 {
             let late = quantity::count(late, "secret is", "secrets are");
-            format!("{late} a day or more overdue for rotation: holdfast rotate status shows why")
+            format!("{late} overdue for rotation: holdfast rotate status shows why")
         } else if lingering > 0 {
             let lingering = quantity::count(lingering, "old value", "old values");
             format!("{lingering} could not be revoked and may still log in: holdfast rotate status --state ending shows why")
@@ -79,7 +76,7 @@ mod tests {
         assert_eq!(grade(Rotations { paused: 1, ..Rotations::default() }), Grade::Warn);
         assert_eq!(grade(Rotations { lingering: 1, ..Rotations::default() }), Grade::Warn);
         assert!(Rotations { late: 3, failing: 4, ..Rotations::default() }.indicator().says.starts_with("3 secrets"));
-        assert!(Rotations { late: 1, ..Rotations::default() }.indicator().says.starts_with("1 secret is a day"));
+        assert!(Rotations { late: 1, ..Rotations::default() }.indicator().says.starts_with("1 secret is overdue"));
         assert_eq!(grade(Rotations { silence: Some(STOPPED * 2), ..Rotations::default() }), Grade::Fail);
     }
 }

@@ -13,6 +13,8 @@ use node_domain::rotation::{Home, Schedule, When, Window};
 use node_domain::secret::{Secret, Version};
 
 const DAY_US: u64 = 24 * 60 * 60 * 1_000_000;
+/// A rotation may take this long, however short its interval is.
+const LATE_MS_MIN: u64 = 60_000;
 
 /// A schedule, ready to be asked.
 pub struct Calendar {
@@ -60,6 +62,12 @@ impl Calendar {
         let kept = rotation.kept.get(&secret.id).and_then(of_newest);
         // Who cancels a change that is not due yet keeps nothing beyond that.
         kept.filter(|kept| due <= *kept).map_or(Some(due), |kept| self.due_after(kept))
+    }
+
+    /// From when a rotation that is due at `due` is late: when the next one would be due too, and after a day at the latest.
+    pub fn late_from(&self, due: Stamp) -> Stamp {
+        let latest = due.plus_ms(node_domain::limits::LATE_MS);
+        self.due_after(due).map_or(latest, |next| self.opening(next).clamp(due.plus_ms(LATE_MS_MIN), latest))
     }
 
     /// When a secret is due by its schedule that was changed, or kept as it was, at `since`.

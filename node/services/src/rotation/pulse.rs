@@ -11,6 +11,7 @@ pub struct Pulse {
     /// None while another node leads.
     looked: Mutex<Option<Instant>>,
     waiting: AtomicUsize,
+    late: AtomicUsize,
 }
 
 impl Pulse {
@@ -29,6 +30,15 @@ impl Pulse {
     /// How long ago it looked, where this node does it.
     pub fn silence(&self) -> Option<Duration> {
         self.looked.lock().map(|looked| looked.elapsed())
+    }
+
+    /// Takes the number of late rotations from the list of open work.
+    pub fn set_late(&self, late: usize) {
+        self.late.store(late, Ordering::Relaxed);
+    }
+
+    pub(crate) fn late(&self) -> usize {
+        self.late.load(Ordering::Relaxed)
     }
 
     /// Secrets that wait whose time has come.

@@ -294,7 +294,10 @@ impl Rotator {
         let may_end = run.phase == Phase::Grace && now >= run.since.plus_ms(run.beginning.grace_ms.0) && now < run.grace_ends();
         if may_end && !facts.is_urgent {
             let waiting = waits_for(&self.engine, job.view, &job.item.environment, run, now).await;
-            facts.is_read_by_all = waiting.is_some_and(|waiting| waiting.is_empty());
+            // A schedule whose maximum grace period was shortened no longer waits for readers.
+            let is_cut_short =
+                job.rotation.schedule(job.secret).is_some_and(|schedule| now >= run.since.plus_ms(schedule.grace_ms_max));
+            facts.is_read_by_all = is_cut_short || waiting.is_some_and(|waiting| waiting.is_empty());
         }
         Ok(facts)
     }

@@ -18,6 +18,8 @@ use crate::{
     settings::{Session, variable},
 };
 
+const LIMIT_DEFAULT: u32 = 1_000;
+
 const EXAMPLES: &str = "\
 Examples:
   holdfast posture
@@ -27,7 +29,8 @@ Examples:
 
 Kinds for secrets: exposed, rotation-stuck, overdue, expiring, rule-violation, reused, no-rotation, unused.
 Kinds for the cluster: root-token, root-login, no-backup, no-drill, wide-policy, shared-approver, likely-duplicate, no-second-factor,
-long-lived-token, long-lived-secret-id, unused-token.
+long-lived-token, long-lived-secret-id, unused-token, role-id, offboarding, credential, ca-expiring, token-expiring,
+secret-id-expiring, capacity, health.
 With -e, HOLDFAST_ENV or --owner, the report covers only secrets. It shows only what your token may see, and says what it left out.
 The exit code is 12 if a finding is at least as severe as --fail-on.";
 
@@ -35,6 +38,9 @@ The exit code is 12 if a finding is at least as severe as --fail-on.";
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Posture {
+    /// List each finding in the table instead of grouping them by fix. --kind and --limit do that too.
+    #[arg(long)]
+    all: bool,
     /// Only secrets with this owner.
     #[arg(long)]
     owner: Option<String>,
@@ -51,7 +57,7 @@ pub(crate) struct Posture {
     #[arg(long, value_enum, value_name = "SEVERITY", default_value = "critical")]
     fail_on: Threshold,
     /// How many findings to list, the most severe first. The counts and the exit code cover all.
-    #[arg(long, value_name = "COUNT", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(long, value_name = "COUNT", default_value_t = LIMIT_DEFAULT, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
     /// The format of the report [default: table, or by the extension of --out].
     #[arg(long, value_enum)]
@@ -94,6 +100,7 @@ impl Posture {
             (None, Some(path)) => Some(PostureFormat::from(report_file::format_of(path)?)),
             (format, _) => format,
         };
+        let is_grouped = !self.all && self.kind.is_empty() && self.limit == LIMIT_DEFAULT;
         let request = v1::PostureReportRequest {
             environment: session.narrowing_environment()?,
             owner: self.owner.unwrap_or_default(),
@@ -123,7 +130,7 @@ impl Posture {
             let why = format!("nothing could be checked: {}", report.not_checked.join("; "));
             return Err(Failure::new(Exit::Denied, "cannot create the posture report", why));
         }
-        write(session, &report, format, self.out)?;
+        write(session, &report, format, is_grouped, self.out)?;
         report.not_checked.iter().for_each(|what| session.out.warn(&format!("not checked: {what}")));
         let v1::PostureCounts { critical, warning, note, .. } = report.counts.unwrap_or_default();
         let failing = match self.fail_on {
@@ -140,13 +147,14 @@ fn write(
     session: &Session,
     report: &v1::PostureReport,
     format: Option<PostureFormat>,
+    is_grouped: bool,
     out: Option<PathBuf>,
 ) -> Result<(), Failure> {
     let text = match format {
-        None => return session.out.show(&content::document(report), |out| content::table(out, report)),
+        None => return session.out.show(&content::document(report), |out| content::table(out, report, is_grouped)),
         Some(PostureFormat::Table) => {
             let mut bytes: Vec<u8> = Vec::new();
-            content::table(&mut bytes, report)?;
+            content::table(&mut bytes, report, is_grouped)?;
             String::from_utf8_lossy(&bytes).into_owned()
         }
         Some(PostureFormat::Markdown) => page::markdown(&content::blocks(report)),

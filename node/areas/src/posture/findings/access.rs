@@ -12,10 +12,14 @@ use node_domain::identity::{User, user_principal};
 use node_domain::ids::Stamp;
 use node_domain::policy::{Capability, PathPattern, Policy, Rule};
 use node_domain::state::Duplicate;
+use node_domain::token::Login;
 use std::collections::BTreeMap;
 
 /// A token or secret id that stays valid for longer is long-lived. It is Vault's default maximum TTL.
 const LONG_LIVED_MS: u64 = 32 * DAY_MS;
+/// How long a cluster without users may work with its first root token before health warns.
+const SETUP_MS: u64 = 7 * DAY_MS;
+const REPLACEMENT: &str = "a replacement for its holder first";
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let (viewer, state) = (inputs.viewer, inputs.viewer.state());
@@ -44,6 +48,14 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
         let visible = state.duplicates().into_iter().filter(|_| may(Capability::Identities, ENTITIES_FOLDER));
         survey.findings.extend(visible.map(|found| likely_duplicate(state, &found)));
     }
+    if section(inputs, &[Kind::RoleId], ("logins", Capability::Identities), survey) {
+        let roles = state.roles_with_recorded_ids().into_iter().filter(|role| may(Capability::Identities, role.name.as_str()));
+        survey.findings.extend(roles.map(|role| {
+            let detail = "it logs in by a role id alone, which old audit records contain".to_owned();
+            let fix = format!("holdfast machine delete {}", role.name);
+            Finding::new(Kind::RoleId, Severity::Warning, role.name.as_str(), detail, fix).needs(REPLACEMENT)
+        }));
+    }
     if section(inputs, &[Kind::WidePolicy], ("policies", Capability::Policies), survey) {
         let visible = state
             .policies()
@@ -57,9 +69,9 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
 pub(super) fn section(inputs: &Inputs<'_>, kinds: &[Kind], (name, capability): (&str, Capability), survey: &mut Survey) -> bool {
     let is_wanted = kinds.iter().any(|kind| inputs.scope.wants(*kind));
     match (is_wanted, inputs.viewer.may_see(capability, "")) {
-        (false, _) => {}
-        (true, true) => survey.checked.push(name.to_owned()),
+        (true, true) if !survey.checked.iter().any(|known| known == name) => survey.checked.push(name.to_owned()),
         (true, false) => survey.skip(format!("{name} without `{}`", capability.word())),
+        _ => {}
     }
     is_wanted
 }
@@ -80,10 +92,13 @@ fn check_token(Inputs { viewer, scope, usage }: &Inputs<'_>, holder: &Holder<'_>
     if holder.is_root() {
         let severity = if is_long_lived { Severity::Critical } else { Severity::Warning };
         let what = format!("has all permissions and {}; revoke it once another administrator can log in", lifetime());
-        return survey.findings.push(found(Kind::RootToken, severity, what));
+        let is_set_up = state.identity().users().next().is_some() || token.created.plus_ms(SETUP_MS) < now;
+        let is_left_over = token.login == Login::Founding && token.expires.is_none() && is_set_up;
+        let finding = found(Kind::RootToken, severity, what).needs("another administrator who can log in");
+        return survey.findings.push(Finding { indicator: finding.indicator.filter(|_| is_left_over), ..finding });
     }
-    if is_long_lived {
-        survey.findings.push(found(Kind::LongLivedToken, Severity::Warning, lifetime()));
+    if is_long_lived && scope.wants(Kind::LongLivedToken) {
+        survey.findings.push(found(Kind::LongLivedToken, Severity::Warning, lifetime()).needs(REPLACEMENT));
     }
     if scope.wants(Kind::UnusedToken) && token.created < usage.since {
         match usage.is_in_use(&accessor) {
@@ -113,6 +128,7 @@ fn no_second_factor(user: &User) -> Option<Finding> {
         let detail = "the user logs in with a password alone; activate the second factor with `user totp confirm`".to_owned();
         let fix = format!("holdfast user totp enrol {}", user.name);
         Finding::new(Kind::NoSecondFactor, Severity::Warning, user.name.as_str(), detail, fix)
+            .needs("the user's authenticator app")
     })
 }
 
@@ -144,7 +160,7 @@ fn long_lived_secret_ids(state: &State, holder: &Holder<'_>, now: Stamp) -> Vec<
             lifetime(secret.expires, now)
         );
         let fix = format!("holdfast machine revoke-secret-id {} {}", machine.name, secret.accessor);
-        Finding::new(Kind::LongLivedSecretId, severity, machine.name.as_str(), detail, fix)
+        Finding::new(Kind::LongLivedSecretId, severity, machine.name.as_str(), detail, fix).needs(REPLACEMENT)
     });
     findings.collect()
 }

@@ -16,6 +16,8 @@ pub(in crate::posture) struct Finding {
     pub(in crate::posture) fix: String,
     pub(in crate::posture) needs: &'static str,
     pub(in crate::posture) due: Option<Stamp>,
+    /// The health indicator that warns of it, unless it is a note.
+    pub(in crate::posture) indicator: Option<&'static str>,
     /// The alert that the leader raises for it, unless it is a note.
     pub(in crate::posture) alert: Option<AlertKind>,
     /// What a PDCA cycle can do about it.
@@ -26,7 +28,20 @@ impl Finding {
     /// A finding about something that belongs to no environment.
     pub(super) fn new(kind: Kind, severity: Severity, subject: &str, detail: String, fix: String) -> Finding {
         let (subject, owner, alert) = (subject.to_owned(), String::new(), kind.alert());
-        Finding { kind, severity, environment: None, subject, owner, detail, fix, needs: "", due: None, alert, task: None }
+        Finding {
+            kind,
+            severity,
+            environment: None,
+            subject,
+            owner,
+            detail,
+            fix,
+            needs: "",
+            due: None,
+            indicator: kind.indicator(),
+            alert,
+            task: None,
+        }
     }
 
     pub(super) fn within(self, environment: &EnvironmentName) -> Finding {

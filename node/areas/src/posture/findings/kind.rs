@@ -1,5 +1,6 @@
 //! The kinds of findings, and how each reaches health and alerts.
 
+use crate::posture::indicators::{ROLE_IDS, ROOT_TOKEN};
 use node_domain::Rejection;
 use node_domain::guard::AlertKind;
 
@@ -37,7 +38,8 @@ kinds! {
     SecretIdExpiring "secret-id-expiring" Some("deadlines"), Some(AlertKind::Expiry);
     Capacity "capacity" Some("capacity"), Some(AlertKind::Throttled);
     Health "health" None, None;
-    RootToken "root-token" None, None;
+    RootToken "root-token" Some(ROOT_TOKEN), None;
+    RoleId "role-id" Some(ROLE_IDS), None;
     RootLogin "root-login" None, None;
     NoBackup "no-backup" None, None;
     NoDrill "no-drill" None, None;
@@ -62,6 +64,12 @@ impl Kind {
     /// The health indicator that warns while such a finding is open.
     pub(in crate::posture) fn indicator(self) -> Option<&'static str> {
         ROWS[self as usize].indicator
+    }
+
+    /// Whether nodes look for it in the background. The other kinds are advice, or cost a search of the audit log.
+    pub(in crate::posture) fn is_monitored(self) -> bool {
+        self.indicator().is_some()
+            || matches!(self, Kind::RotationStuck | Kind::Overdue | Kind::Expiring | Kind::NoBackup | Kind::NoDrill)
     }
 
     /// The alert that the leader raises for such a finding.

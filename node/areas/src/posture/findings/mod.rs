@@ -2,7 +2,9 @@
 
 mod access;
 mod capacity;
+mod deadlines;
 mod finding;
+mod health;
 mod kind;
 mod recovery;
 mod secrets;
@@ -57,14 +59,24 @@ struct Inputs<'a> {
 /// Runs all checks except those that decrypt values.
 pub(super) async fn survey(shared: &Shared, viewer: Viewer, scope: Scope) -> Reply<Survey> {
     let (engine, parts) = (shared.services().engine.clone(), shared.parts.get().cloned());
+    // The cluster's own surveys feed health, so they do not read it.
+    let node_health = parts.as_ref().filter(|_| !viewer.is_cluster()).and_then(|parts| parts.health.upgrade());
+    let report = match node_health {
+        Some(node_health) => Some(node_health.current_report().await),
+        None => None,
+    };
     let work = move || {
         let usage = Usage::new(&engine, &viewer, scope.unused_after_ms);
         let (inputs, mut survey) = (Inputs { viewer: &viewer, scope: &scope, usage: &usage }, Survey::default());
         secrets::check(&inputs, &mut survey);
         access::check(&inputs, &mut survey);
+        deadlines::check(&inputs, &mut survey);
         capacity::check(&inputs, engine.sealing.root_version_count(), &mut survey);
         if let Some(parts) = &parts {
             recovery::check(&inputs, parts, &engine.backup.progress(), &mut survey);
+            if let Some(report) = &report {
+                health::check(&inputs, parts, report, &mut survey);
+            }
         }
         survey.findings.retain(|finding| scope.wants(finding.kind));
         survey

@@ -13,7 +13,7 @@ use node_domain::policy::Capability;
 use node_domain::recovery::RecoveryState;
 use proto_text::shell_word;
 
-const SUBJECT: &str = "cluster";
+pub(super) const SUBJECT: &str = "cluster";
 /// Where the commands put snapshots if the node has no `backup.to`.
 const LOCAL_PLACE: &str = "./backups";
 
@@ -71,8 +71,11 @@ fn drill(recovery: &RecoveryState, parts: &NodeParts, now: Stamp) -> Option<Find
         }
         Some(_) => return None,
     };
+    Some(Finding::new(Kind::NoDrill, severity, SUBJECT, detail, drill_command(parts)))
+}
+
+pub(super) fn drill_command(parts: &NodeParts) -> String {
     let (from, seal) =
         (shell_word(parts.backup.to.as_deref().unwrap_or(LOCAL_PLACE)), shell_word(&parts.seal_directory.to_string_lossy()));
-    let fix = format!("holdfast drill --from {from} --seal {seal} --report-to-cluster");
-    Some(Finding::new(Kind::NoDrill, severity, SUBJECT, detail, fix))
+    format!("holdfast drill --from {from} --seal {seal} --report-to-cluster")
 }

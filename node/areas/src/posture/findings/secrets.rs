@@ -4,12 +4,12 @@ use super::finding::{Kind, between};
 use super::subject::Subject;
 use super::values::{self, Reuses};
 use super::{Inputs, Survey};
-use crate::posture::timing::Timings;
+use crate::posture::timing::{Timing, Timings};
 use node_domain::guard::Severity;
 use node_domain::ids::{EnvironmentName, SecretId};
 use node_domain::policy::Capability;
 use node_domain::state::Environment;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 /// Exposed versions by secret, each with how it was exposed.
 type Exposures = HashMap<SecretId, Vec<(u64, String)>>;
@@ -63,12 +63,7 @@ fn check_environment(
 ) {
     let Inputs { viewer, scope, usage } = inputs;
     let (state, environment, now) = (viewer.state(), &home.about.name, viewer.now);
-    let (mut timings, rotation) = (Timings::new(state, environment, now), state.rotation().of(environment));
-    // Holdfast uses these itself, without a read in the audit log.
-    let administrators = rotation.connections.values().filter_map(|connection| connection.admin.as_ref());
-    let authorities = rotation.schedules.values().filter_map(|schedule| schedule.generator.authority.as_ref());
-    let logins = state.areas().stores.of(environment).stores.values().filter_map(|store| store.credential.as_ref());
-    let own: HashSet<_> = administrators.chain(authorities).chain(logins).collect();
+    let mut timings = Timings::new(state, &viewer.dates, environment, now);
     for secret in viewer.secrets(home).filter(|secret| scope.owner.as_ref().is_none_or(|owner| *owner == secret.about.owner)) {
         let Some(version) = secret.live() else { continue };
         let (subject, may) =
@@ -76,8 +71,10 @@ fn check_environment(
         survey.secrets_checked += 1;
         let exposed = exposures.get(&secret.id).filter(|_| may(Capability::Audit) || may(Capability::Update));
         survey.findings.extend(exposed.and_then(|versions| subject.exposed(versions)));
-        survey.findings.extend(subject.stuck(now).or_else(|| subject.by_timing(timings.of(secret), now)));
-        let could_be_unused = secret.created < usage.since && !own.contains(&secret.path) && !subject.is_synced();
+        let timing =
+            Some(timings.of(secret)).filter(|timing| !matches!(timing, Timing::Undated) || scope.wants(Kind::NoRotation));
+        survey.findings.extend(subject.stuck(now).or_else(|| subject.by_timing(timing?, now)));
+        let could_be_unused = secret.created < usage.since && !timings.own.contains(&secret.path) && !subject.is_synced();
         if scope.wants(Kind::Unused) && could_be_unused && may(Capability::Audit) {
             match usage.was_read(secret.id) {
                 Ok(true) => {}

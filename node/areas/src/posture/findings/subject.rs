@@ -1,14 +1,17 @@
 //! The findings of one secret, and the commands that fix them.
 
 use super::finding::{Finding, Kind, between};
+use crate::posture::deadline::Deadline;
 use crate::posture::timing::Timing;
 use node_domain::areas::posture::{Action, Stage, Target};
 use node_domain::decide::Trigger;
-use node_domain::guard::Severity;
+use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{EnvironmentName, Stamp};
-use node_domain::rotation::{Home, When};
+use node_domain::rotation::{self, Home, Phase, When};
 use node_domain::secret::{Secret, SecretType, Version};
 use node_domain::{State, limits};
+use proto_text::shell_word;
+use proto_time::duration::single_unit;
 
 /// One secret with a current value.
 pub(super) struct Subject<'a> {
@@ -20,7 +23,8 @@ pub(super) struct Subject<'a> {
 
 impl Subject<'_> {
     pub(super) fn finding(&self, kind: Kind, severity: Severity, detail: String, fix: String) -> Finding {
-        let found = Finding::new(kind, severity, self.secret.path.as_str(), detail, fix);
+        let needs = if fix.starts_with("holdfast put ") { "the new value" } else { "" };
+        let found = Finding::new(kind, severity, self.secret.path.as_str(), detail, fix).needs(needs);
         Finding { environment: Some(self.environment.clone()), owner: self.secret.about.owner.clone(), ..found }
     }
 
@@ -73,35 +77,65 @@ impl Subject<'_> {
             return None;
         }
         let is_automatic = self.state.expiry_rotation(self.environment, self.secret).is_some();
-        let (kind, detail) = match timing {
-            Timing::Scheduled(date) | Timing::Dated(date, _) if timing.is_overdue(now) => return Some(self.overdue(date, now)),
+        let warning = |kind, date, detail| self.finding(kind, Severity::Warning, detail, self.replacement("")).due(date);
+        Some(match timing {
+            Timing::Scheduled(date, true) => {
+                let severity = if now >= date.plus_ms(limits::LATE_MS) { Severity::Critical } else { Severity::Warning };
+                self.blocked_by_grace(severity, date, now).unwrap_or_else(|| self.overdue(severity, date, now)).due(date)
+            }
+            Timing::Dated(date, Some(Stage::Overdue)) => self.overdue(Severity::Critical, date, now).due(date),
+            Timing::Embedded(deadline) => self.embedded(deadline),
             Timing::Expires(end, Some(Stage::Overdue)) => {
-                (Kind::Overdue, format!("it expired {} ago, and cannot be read", between(end, now)))
+                warning(Kind::Overdue, end, format!("it expired {} ago, and cannot be read", between(end, now)))
             }
             Timing::Expires(end, Some(Stage::Expiring)) => {
-                (Kind::Expiring, format!("it becomes unreadable in {}", between(end, now)))
+                let deadline = Deadline::by_log(self.version.created, end, now);
+                let alert = (deadline.is_near() && !deadline.is_temporary()).then_some(AlertKind::Expiry);
+                Finding { alert, ..warning(Kind::Expiring, end, format!("it becomes unreadable in {}", between(end, now))) }
             }
             Timing::Dated(date, Some(_)) if !is_automatic => {
-                (Kind::Expiring, format!("it is due for rotation in {}", between(date, now)))
+                warning(Kind::Expiring, date, format!("it is due for rotation in {}", between(date, now)))
             }
             Timing::Undated => return self.undated(),
-            Timing::Scheduled(_) | Timing::Dated(..) | Timing::Expires(..) => return None,
-        };
-        Some(self.finding(kind, Severity::Warning, detail, self.replacement("")))
+            Timing::Scheduled(..) | Timing::Dated(..) | Timing::Expires(..) => return None,
+        })
     }
 
-    fn overdue(&self, date: Stamp, now: Stamp) -> Finding {
+    fn embedded(&self, deadline: Deadline) -> Finding {
+        let kind = if deadline.has_passed() { Kind::Overdue } else { Kind::Expiring };
+        let detail = format!("the certificate or token in it {}", deadline.words());
+        let found = self.finding(kind, deadline.severity(), detail, self.replacement("")).due(deadline.date());
+        Finding { alert: (deadline.has_passed() || !deadline.is_temporary()).then_some(AlertKind::Expiry), ..found }
+    }
+
+    /// No rotation starts while the previous value is in its grace period, and one forgotten reader extends that to its maximum.
+    fn blocked_by_grace(&self, severity: Severity, date: Stamp, now: Stamp) -> Option<Finding> {
+        self.rotation().runs.get(&self.secret.id).filter(|run| run.phase == Phase::Grace && now < run.grace_ends())?;
+        let schedule = self.rotation().schedule(self.secret)?;
+        let target = match &schedule.target {
+            rotation::Target::Kind(kind) => format!("--type {}", kind.word()),
+            other => shell_word(&other.to_string()),
+        };
+        let interval_ms = (date.as_ms().saturating_sub(self.version.created.as_ms()) / 1000).max(1) * 1000;
+        let [least, most] = [schedule.grace_ms_min, schedule.grace_ms_max].map(|ms| single_unit(ms.min(interval_ms)));
+        let fix =
+            format!("holdfast rotate schedule update {target} -e {} --grace-min {least} --grace-max {most}", self.environment);
+        let detail =
+            format!("it was due for rotation {} ago, but its previous value is still in its grace period", between(date, now));
+        Some(Finding { alert: Some(AlertKind::Rotation), ..self.finding(Kind::Overdue, severity, detail, fix) })
+    }
+
+    fn overdue(&self, severity: Severity, date: Stamp, now: Stamp) -> Finding {
         let (rotation, detail) = (self.rotation(), format!("it was due for rotation {} ago", between(date, now)));
         let outside = rotation.schedule(self.secret).and_then(|schedule| schedule.outside.as_ref());
         match outside.and_then(|outside| rotation.connections.get(&outside.connection)).filter(|known| known.is_paused) {
             Some(paused) => {
                 let fix = format!("holdfast connection check {} -e {}", paused.name, self.environment);
-                self.finding(Kind::Overdue, Severity::Critical, format!("{detail}, and its connection is paused"), fix)
+                self.finding(Kind::Overdue, severity, format!("{detail}, and its connection is paused"), fix)
             }
-            None => self.with_rotation(
-                self.finding(Kind::Overdue, Severity::Critical, detail, self.replacement("")),
-                Action::RotateOverdue,
-            ),
+            None => {
+                self.with_rotation(self.finding(Kind::Overdue, severity, detail, self.replacement("")), Action::RotateOverdue)
+            }
         }
     }
 

@@ -29,7 +29,7 @@ impl PdcaService {
             Err(rejection) => Err(rejection),
         };
         let done = services.submit(&caller, &message, command).await?;
-        views::answer(&caller, &done, new_id(&done)?)
+        views::answer(&self.0, &caller, &done, new_id(&done)?)
     }
 
     pub(in crate::posture) async fn do_phase(&self, call: Call<v1::PdcaCycleRequest>) -> Reply<v1::PdcaCycle> {
@@ -40,7 +40,7 @@ impl PdcaService {
         };
         let done = self.0.services().submit(&caller, &message, command).await?;
         steps::after_do(&self.0, &done.view.state, message.id);
-        views::answer(&caller, &done, message.id)
+        views::answer(&self.0, &caller, &done, message.id)
     }
 
     pub(in crate::posture) async fn check_phase(&self, call: Call<v1::PdcaCycleRequest>) -> Reply<v1::PdcaCycle> {
@@ -49,13 +49,13 @@ impl PdcaService {
             Ok(_) => Ok(phase(steps::check(&self.0, self.settled_view(message.id).await, message.id).await?)),
             Err(rejection) => Err(rejection),
         };
-        views::answer(&caller, &self.0.services().submit(&caller, &message, command).await?, message.id)
+        views::answer(&self.0, &caller, &self.0.services().submit(&caller, &message, command).await?, message.id)
     }
 
     pub(in crate::posture) async fn act_phase(&self, call: Call<v1::PdcaCycleRequest>) -> Reply<v1::PdcaCycle> {
         let (caller, message) = self.0.services().receive_change(call, Operation::PdcaAct);
         let command = phase(CycleStep::Act { id: message.id });
-        views::answer(&caller, &self.0.services().submit(&caller, &message, Ok(command)).await?, message.id)
+        views::answer(&self.0, &caller, &self.0.services().submit(&caller, &message, Ok(command)).await?, message.id)
     }
 
     pub(in crate::posture) async fn get(&self, call: Call<v1::PdcaCycleRequest>) -> Reply<v1::PdcaCycle> {
@@ -63,7 +63,7 @@ impl PdcaService {
         let done = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ReadCycle { id: message.id }))).await?;
         let newest = || done.view.state.areas().posture.cycles().next_back().map(|cycle| cycle.id);
         let id = Some(message.id).filter(|id| *id != 0).or_else(newest);
-        views::answer(&caller, &done, id.ok_or_else(|| Refused::not_found("no PDCA cycle has run yet"))?)
+        views::answer(&self.0, &caller, &done, id.ok_or_else(|| Refused::not_found("no PDCA cycle has run yet"))?)
     }
 
     pub(in crate::posture) async fn list(&self, call: Call<v1::ListPdcaCyclesRequest>) -> Reply<v1::ListPdcaCyclesResponse> {

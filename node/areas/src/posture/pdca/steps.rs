@@ -35,7 +35,7 @@ pub(super) async fn carry_out(shared: &Shared, view: Arc<View>, id: u64) -> Repl
         planned.filter_map(|task| if let Target::Token { accessor, .. } = task.target { Some(accessor) } else { None }).collect();
     let (engine, now) = (shared.services().engine.clone(), shared.now(&view.state));
     // After a clock jump every token looks idle, and a revocation cannot be undone.
-    let viewer = Viewer::cluster(view, now.min(shared.services().authn.clock.retention_time().as_stamp()));
+    let viewer = Viewer::cluster(shared, view, now.min(shared.services().authn.clock.retention_time().as_stamp()));
     let unused = shared.scan(move || {
         let usage = Usage::new(&engine, &viewer, None);
         tokens.into_iter().filter(|token| usage.is_in_use(token) == Ok(false)).collect()
@@ -66,7 +66,7 @@ pub(super) async fn check(shared: &Shared, view: Arc<View>, id: u64) -> Reply<Cy
 async fn measure(shared: &Shared, view: Arc<View>) -> Reply<(Measurement, Survey)> {
     let open_alerts = view.state.guard().outbox.alerts().filter(|alert| alert.acknowledged.is_none()).count() as u64;
     let (tokens, now) = (view.state.token_count() as u64, shared.now(&view.state));
-    let viewer = Viewer::cluster(view, now);
+    let viewer = Viewer::cluster(shared, view, now);
     let survey = findings::survey(shared, viewer.clone(), Scope::everything()).await?;
     let counts = shared.scan(move || Counts::of(&viewer, None)).await?;
     let mut measured = survey.measurement();

@@ -1,6 +1,7 @@
 //! Cycles and their settings as the contract has them.
 
 use crate::posture::report::show_counts;
+use crate::posture::service::Shared;
 use crate::posture::viewer::Viewer;
 use node_domain::areas::posture::{Action, Cycle, Measurement, Target, Task, TaskState};
 use node_domain::decide::FOUNDER;
@@ -12,9 +13,9 @@ use proto::v1;
 use std::collections::BTreeSet;
 
 /// A cycle with its tasks, as far as the caller may see their targets.
-pub(super) fn answer(caller: &Caller, done: &Done, id: u64) -> Reply<v1::PdcaCycle> {
+pub(super) fn answer(shared: &Shared, caller: &Caller, done: &Done, id: u64) -> Reply<v1::PdcaCycle> {
     let cycle = done.view.state.areas().posture.cycle(id).ok_or_else(|| Rejection::not_found("PDCA cycle", id))?;
-    let viewer = Viewer::caller(caller, &done.view)?;
+    let viewer = Viewer::caller(shared, caller, &done.view)?;
     Ok(v1::PdcaCycle { tasks: cycle.tasks.iter().map(|task| show_task(&viewer, task)).collect(), ..summary(cycle) })
 }
 

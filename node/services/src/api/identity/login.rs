@@ -145,6 +145,7 @@ impl LoginService {
                             return Ok(refused(FailedBy::Keys, why, Some(Refused::unavailable(why))));
                         }
                         Err(Failure::Misconfigured(why)) => {
+                            self.0.report_reviewer(&view, &issuer, why).await;
                             let why = why.to_string();
                             return Ok(refused(FailedBy::Keys, &why, Some(Refused::permission_denied(why.clone()))));
                         }

@@ -110,11 +110,15 @@ pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: 
     let is_paused = view.state.keys().sealed(environment).is_some()
         || connection.is_some_and(|name| rotation.connections.get(name).is_none_or(|connection| connection.is_paused));
     let is_due = wish.is_some() || due.is_some_and(|due| due <= now);
+    let late_from = |due: Stamp| {
+        let calendar = timed.and_then(|schedule| Calendar::of(schedule).ok());
+        calendar.map_or(due.plus_ms(limits::LATE_MS), |calendar| calendar.late_from(due))
+    };
     let mut shown = v1::Rotation {
         environment: environment.to_string(),
         path: secret.path.to_string(),
         state: if is_paused { "paused" } else { word(run, is_due) }.to_owned(),
-        is_late: due.is_some_and(|due| now >= due.plus_ms(limits::LATE_MS)),
+        is_late: due.is_some_and(|due| now >= due && now >= late_from(due)),
         schedule: schedule.map(|schedule| schedule.target.to_string()).unwrap_or_default(),
         skipped: skipped.unwrap_or_default().to_owned(),
         due_at_ms: due.map_or(0, Stamp::as_ms),

@@ -53,6 +53,8 @@ pub(crate) enum Exchange {
     Tokens(Traded),
     /// Why it gave none, in words for the user.
     Refused(String),
+    /// As `Refused`, because of Holdfast's own credential.
+    ClientRejected(String),
 }
 
 /// How many codes may be tried.
@@ -112,13 +114,13 @@ async fn traded(sets: &KeySets, client: &Client, code: &Code) -> Result<Exchange
     let text = |name: &str| told.get(name).and_then(Value::as_str).unwrap_or_default();
     if is_refused {
         let why: String = text("error").chars().filter(char::is_ascii_graphic).take(64).collect();
-        return Ok(Exchange::Refused(match why.as_str() {
-            "invalid_grant" => "the identity provider rejected the authorization code".to_owned(),
-            "invalid_client" | "unauthorized_client" => format!(
+        return Ok(match why.as_str() {
+            "invalid_grant" => Exchange::Refused("the identity provider rejected the authorization code".to_owned()),
+            "invalid_client" | "unauthorized_client" => Exchange::ClientRejected(format!(
                 "the identity provider rejected Holdfast's client id or secret ({why}), so an administrator must update oidc_client_secret"
-            ),
-            _ => format!("the identity provider refused to exchange the authorization code: {why:?}"),
-        }));
+            )),
+            _ => Exchange::Refused(format!("the identity provider refused to exchange the authorization code: {why:?}")),
+        });
     }
     let jwt = Zeroizing::new(text("id_token").to_owned());
     if jwt.is_empty() {
@@ -211,7 +213,7 @@ mod tests {
         let (sets, browsers) = (KeySets::new(Outgoing::default()), Browsers::new());
         let trade = async || browsers.trade(&sets, &client, &code, None).await.unwrap().unwrap();
         assert!(matches!(trade().await, Exchange::Refused(why) if why.contains("authorization code")), "it was traded before");
-        assert!(matches!(trade().await, Exchange::Refused(why) if why.contains("invalid_client")));
+        assert!(matches!(trade().await, Exchange::ClientRejected(why) if why.contains("invalid_client")));
         let Exchange::Tokens(traded) = trade().await else { panic!("the third answer has tokens") };
         assert_eq!(*traded.jwt, "x.y.z");
 

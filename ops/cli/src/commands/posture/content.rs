@@ -8,17 +8,35 @@ use serde_json::{Value, json};
 use super::counts_document;
 use crate::output::{mask::harmless, page::Block, table, time};
 
-/// Each finding with its fix below it, because both are too long for one line.
-pub(super) fn table(out: &mut dyn Write, report: &v1::PostureReport) -> io::Result<()> {
-    let rows = report.findings.iter().flat_map(|found| {
-        let fix = [String::new(), String::new(), String::new(), format!("fix: {}", found.fix)];
-        [[found.severity.clone(), found.kind.clone(), place(found), detail(found)], fix]
-    });
-    if !report.findings.is_empty() {
-        table::rows(out, &["SEVERITY", "KIND", "SUBJECT", "DETAIL"], rows)?;
+/// A server of an older release sends no groups.
+pub(super) fn table(out: &mut dyn Write, report: &v1::PostureReport, is_grouped: bool) -> io::Result<()> {
+    if is_grouped && !report.groups.is_empty() {
+        let rows = report
+            .groups
+            .iter()
+            .map(|group| [group.severity.clone(), group.kind.clone(), subjects(group), group.detail.clone(), group.fix.clone()]);
+        table::rows(out, &["SEVERITY", "KIND", "SUBJECT", "DETAIL", "FIX"], rows)?;
+    } else if !report.findings.is_empty() {
+        table::rows(out, &["SEVERITY", "KIND", "SUBJECT", "DETAIL"], report.findings.iter().flat_map(finding_rows))?;
         writeln!(out)?;
     }
     writeln!(out, "{}\nchecked: {}", summary(report), harmless(&report.checked.join(", ")))
+}
+
+fn subjects(group: &v1::PostureGroup) -> String {
+    match group.count.saturating_sub(group.subjects.len() as u64) {
+        0 => group.subjects.join(", "),
+        more => format!("{} and {more} more", group.subjects.join(", ")),
+    }
+}
+
+/// A finding with its fix below it.
+fn finding_rows(found: &v1::PostureFinding) -> Vec<[String; 4]> {
+    let below = |text| [String::new(), String::new(), String::new(), text];
+    let mut rows =
+        vec![[found.severity.clone(), found.kind.clone(), place(found), detail(found)], below(format!("fix: {}", found.fix))];
+    rows.extend((!found.needs.is_empty()).then(|| below(format!("needs: {}", found.needs))));
+    rows
 }
 
 pub(super) fn summary(report: &v1::PostureReport) -> String {
@@ -40,12 +58,19 @@ pub(super) fn document(report: &v1::PostureReport) -> Value {
             "detail": found.detail,
             "fix": found.fix,
             "action": text(&found.action),
+            "needs": text(&found.needs),
+            "due_at": time::utc(found.due_at_ms),
         })
+    };
+    let group = |group: &v1::PostureGroup| {
+        let v1::PostureGroup { kind, severity, count, subjects, detail, fix } = group;
+        json!({ "kind": kind, "severity": severity, "count": count, "subjects": subjects, "detail": detail, "fix": fix })
     };
     json!({
         "generated_at": time::utc(report.generated_at_ms),
         "counts": report.counts.as_ref().map(counts_document),
         "findings": report.findings.iter().map(finding).collect::<Vec<_>>(),
+        "groups": report.groups.iter().map(group).collect::<Vec<_>>(),
         "omitted": report.omitted,
         "secrets_checked": report.secrets_checked,
         "checked": report.checked,

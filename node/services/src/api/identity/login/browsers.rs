@@ -2,7 +2,7 @@
 
 use super::{Checked, Flaw, LoginService, NO_KEYS, TRIES, groups, statement};
 use crate::authn::browsers::{self, Client, Code, Exchange, FOUND, Traded};
-use crate::authn::jwt;
+use crate::authn::{jwt, own_credentials};
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -165,6 +165,10 @@ impl ServiceContext {
         Ok(match traded {
             Ok(Exchange::Tokens(traded)) => Brought::Token(client, traded),
             Ok(Exchange::Refused(why)) => Brought::Refusal(why),
+            Ok(Exchange::ClientRejected(why)) => {
+                own_credentials::report_rejection(&self.engine, &view.state, &shown.secret, &why).await;
+                Brought::Refusal(why)
+            }
             Err(cause) => {
                 tracing::warn!(issuer = %shown.role, cause, "the authorization code could not be exchanged with the identity provider");
                 Brought::NoAnswer(cause)

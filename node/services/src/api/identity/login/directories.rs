@@ -2,9 +2,10 @@
 
 use super::{Checked, Drawn, LoginService, TRIES, statement};
 use crate::authn::directories::{CASE, EVERYBODY, OWN_GROUPS, compared, directory, role_name, roles_of};
+use crate::authn::own_credentials;
 use crate::authn::user_claim::is_of_journal;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
-use node_adapters::ldap::Person;
+use node_adapters::ldap::{Directory, Person};
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -142,6 +143,9 @@ impl ServiceContext {
             }
             Err(fault) => {
                 tracing::warn!(%issuer, %fault, "an LDAP login could not be checked with the server");
+                if Directory::rejected_own_login(&fault) {
+                    own_credentials::report_rejection(&self.engine, &view.state, &shown.secret, &fault.to_string()).await;
+                }
                 let told = Refused::unavailable("the LDAP server is not reachable: try again");
                 (Checked::refused(&view.state, refused(FailedBy::Keys), &fault.to_string(), Some(told)), Said::default())
             }

@@ -1,7 +1,7 @@
 //! Finds the Kubernetes cluster behind an issuer.
 
 use crate::authn::kubernetes::{Cluster, REVIEWER_SET, checks_issuer};
-use crate::authn::token_reviews;
+use crate::authn::{own_credentials, token_reviews};
 use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::Rejection;
@@ -36,6 +36,13 @@ impl ServiceContext {
             || self.opened_words(view, &role).await?.is_some_and(|role| !text(&role, "audience").is_empty());
         let (ca_pem, audience) = (text(&settings, "kubernetes_ca_cert"), has_audience.then(|| issuer.audience.clone()));
         Ok(Some(Cluster { host, ca_pem, reviewer, checks_issuer: checks_issuer(&settings), audience }))
+    }
+
+    /// Reports that the API server refuses the reviewer token of the issuer's mount, if that has one.
+    pub(super) async fn report_reviewer(&self, view: &Arc<View>, issuer: &Issuer, why: &str) {
+        if let Some((mount, _)) = mount_and_role(view, issuer) {
+            own_credentials::report_rejection(&self.engine, &view.state, &format!("{DIRECTORIES}{mount}"), why).await;
+        }
     }
 }
 

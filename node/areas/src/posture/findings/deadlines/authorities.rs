@@ -1,0 +1,61 @@
+//! Certificate authorities that will soon stop issuing. No certificate may outlive its CA, so that happens before the CA expires.
+
+use crate::posture::findings::{Finding, Kind};
+use crate::posture::viewer::Viewer;
+use node_domain::areas::pki::{Authority, Issuer};
+use node_domain::areas::posture::limits::DAY_MS;
+use node_domain::ids::{EnvironmentName, PkiName};
+use node_domain::policy::Capability;
+use node_services::pki::is_root;
+use proto_time::duration::approximate;
+
+/// The lifetime of certificates whose role sets none.
+const CERTIFICATE_MS_DEFAULT: u64 = 32 * DAY_MS;
+
+pub(super) fn expiring(viewer: &Viewer, environment: &EnvironmentName) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (name, authority) in viewer.state().areas().pki.authorities(environment) {
+        if viewer.is_auditor() || viewer.may(Capability::Read, Some(environment), &format!("pki/{name}/config")) {
+            let issuers =
+                authority.issuers.values().filter(|issuer| issuer.revoked.is_none() && authority.keys.contains_key(&issuer.key));
+            findings.extend(issuers.filter_map(|issuer| finding(viewer, (environment, name), authority, issuer)));
+        }
+    }
+    findings
+}
+
+/// `None` also for a retired issuer, which is neither the default nor that of a role.
+fn finding(
+    viewer: &Viewer,
+    (environment, name): (&EnvironmentName, &PkiName),
+    authority: &Authority,
+    issuer: &Issuer,
+) -> Option<Finding> {
+    let is_meant = |reference: &str| authority.issuer(reference).is_some_and(|meant| meant.id == issuer.id);
+    let lifetimes =
+        authority.roles.values().filter(|role| is_meant(&role.issuer)).map(|role| match (role.ttl_ms, role.ttl_ms_max) {
+            (0, 0) => CERTIFICATE_MS_DEFAULT,
+            (0, most) => most.min(CERTIFICATE_MS_DEFAULT),
+            (usual, _) => usual,
+        });
+    let longest_ms = lifetimes.max().or(is_meant("").then_some(0))?;
+    let expiry = viewer.dates.deadline(issuer.begins.as_ms()..issuer.ends.as_ms());
+    // A role whose default never fitted is used with shorter lifetimes.
+    let margin_ms = if longest_ms < expiry.lifetime_ms() { longest_ms } else { 0 };
+    let deadline = Some(expiry.earlier_by(margin_ms)).filter(|deadline| deadline.is_near())?;
+    let effect = match margin_ms {
+        0 => String::new(),
+        ms => format!("; in its last {}, it cannot issue certificates of that lifetime", approximate(ms)),
+    };
+    let which = if is_meant("") { String::new() } else { format!(" --issuer {}", issuer.id) };
+    let (detail, fix) =
+        (format!("the CA {}{effect}", expiry.words()), format!("holdfast pki renew {name} -e {environment}{which}"));
+    let needs =
+        if is_root(&issuer.certificate) { "the new certificate delivered to clients" } else { "the parent CA's signature" };
+    Some(
+        Finding::new(Kind::CaExpiring, deadline.severity(), name.as_str(), detail, fix)
+            .within(environment)
+            .due(deadline.date())
+            .needs(needs),
+    )
+}

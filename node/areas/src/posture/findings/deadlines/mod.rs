@@ -1,0 +1,29 @@
+//! Findings about what expires, apart from secrets. `register.txt` accounts for every date in the state.
+
+mod authorities;
+mod clients;
+mod outside;
+
+use super::access::section;
+use super::finding::Kind;
+use super::{Inputs, Survey};
+use node_domain::policy::Capability;
+
+pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
+    let viewer = inputs.viewer;
+    if section(inputs, &[Kind::TokenExpiring], ("tokens", Capability::Tokens), survey) {
+        survey.findings.extend(clients::tokens(viewer));
+    }
+    if section(inputs, &[Kind::SecretIdExpiring], ("logins", Capability::Identities), survey) {
+        survey.findings.extend(clients::secret_ids(viewer));
+    }
+    if section(inputs, &[Kind::Credential], ("logins", Capability::Identities), survey) {
+        survey.findings.extend(outside::credentials(viewer));
+    }
+    if section(inputs, &[Kind::CaExpiring], ("CAs", Capability::Audit), survey) {
+        for home in viewer.state().environments() {
+            survey.findings.extend(authorities::expiring(viewer, &home.about.name));
+            survey.findings.extend(outside::trusted_authorities(viewer, &home.about.name));
+        }
+    }
+}

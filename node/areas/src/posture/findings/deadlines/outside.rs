@@ -1,0 +1,57 @@
+//! What Holdfast needs to reach other systems. The credentials of stores and connections are secrets, and are checked with those.
+
+use crate::posture::findings::{Finding, Kind};
+use crate::posture::viewer::Viewer;
+use node_domain::folder::Folder;
+use node_domain::guard::Severity;
+use node_domain::ids::EnvironmentName;
+use node_domain::policy::Capability;
+use node_domain::policy::vault_settings::{DIRECTORIES, HOME};
+use node_domain::rotation::SystemTls;
+use node_domain::secret::Secret;
+use node_services::authn::own_credentials;
+use node_services::pki::validity_ms;
+
+/// OIDC client secrets, LDAP bind passwords and Kubernetes reviewer tokens.
+pub(super) fn credentials(viewer: &Viewer) -> Vec<Finding> {
+    let home = viewer.state().environments().find(|home| home.about.name.as_str() == HOME);
+    let (Some(home), Ok(folder)) = (home, Folder::parse(DIRECTORIES)) else { return Vec::new() };
+    home.under(&folder, "").filter_map(|secret| credential(viewer, &home.about.name, secret)).collect()
+}
+
+fn credential(viewer: &Viewer, environment: &EnvironmentName, secret: &Secret) -> Option<Finding> {
+    let (state, path) = (viewer.state(), secret.path.as_str());
+    path.strip_prefix(DIRECTORIES).filter(|mount| viewer.may_see(Capability::Identities, &mount.replace('/', ".")))?;
+    let found = |severity, detail| {
+        Finding::new(Kind::Credential, severity, &own_credentials::mount_of(path), detail, own_credentials::replacement(path))
+            .needs("the new credential")
+    };
+    if let Some(alert) = own_credentials::rejection(state, path) {
+        let detail =
+            format!("its provider rejected Holdfast's credential; if that was repaired there, acknowledge alert {}", alert.id);
+        return Some(Finding { alert: None, ..found(Severity::Critical, detail) });
+    }
+    let deadline = viewer.dates.of(state, environment, secret).filter(|deadline| deadline.is_near())?;
+    let detail = format!("Holdfast's credential for its provider {}, and logins fail without it", deadline.words());
+    Some(found(deadline.severity(), detail).due(deadline.date()))
+}
+
+/// The CA certificates by which connections and stores verify their servers.
+pub(super) fn trusted_authorities(viewer: &Viewer, environment: &EnvironmentName) -> Vec<Finding> {
+    let state = viewer.state();
+    let connections = state.rotation().of(environment).connections.values().filter_map(|connection| match &connection.tls {
+        SystemTls::Verified { authorities } => Some(("connection", connection.name.as_str(), authorities)),
+        SystemTls::Off => None,
+    });
+    let stores = state.areas().stores.of(environment).stores.values();
+    let stores = stores.filter_map(|store| Some(("store", store.name.as_str(), store.options.get("ca-cert")?)));
+    let is_visible = viewer.is_auditor() || viewer.may_everywhere(Capability::Governance, environment);
+    let findings = connections.chain(stores).filter(|_| is_visible).filter_map(|(noun, name, pem)| {
+        let deadline = Some(viewer.dates.deadline(validity_ms(pem)?)).filter(|deadline| deadline.is_near())?;
+        let detail = format!("the CA certificate that it trusts {}", deadline.words());
+        let fix = format!("holdfast {noun} update {name} -e {environment} --remote-ca {name}-ca.pem");
+        let found = Finding::new(Kind::CaExpiring, deadline.severity(), &format!("{noun} {name}"), detail, fix);
+        Some(found.within(environment).due(deadline.date()).needs("the server's new CA certificate in that file"))
+    });
+    findings.collect()
+}

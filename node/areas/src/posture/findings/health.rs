@@ -1,0 +1,51 @@
+//! Puts the problems in this node's health on the list, unless they came from it.
+
+use super::access::section;
+use super::finding::{Finding, Kind};
+use super::{Inputs, Survey, recovery};
+use crate::feature::NodeParts;
+use node_domain::State;
+use node_domain::guard::Severity;
+use node_domain::policy::Capability;
+use node_services::health::{Grade, Indicator, Report};
+
+pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, survey: &mut Survey) {
+    section(inputs, &[Kind::Health], ("health", Capability::Cluster), survey);
+    if !inputs.viewer.may_see(Capability::Cluster, "") {
+        return;
+    }
+    for indicator in report.indicators.iter().filter(|one| one.status != Grade::Pass && !is_listed_otherwise(one)) {
+        let (kind, subject, usual_fix) = match indicator.name {
+            "backup" => (Kind::NoBackup, recovery::SUBJECT, None),
+            "drill" => (Kind::NoDrill, recovery::SUBJECT, Some(recovery::drill_command(parts))),
+            name => (Kind::Health, name, None),
+        };
+        if kind != Kind::Health && survey.findings.iter().any(|found| found.kind == kind) {
+            continue;
+        }
+        let severity = if indicator.status == Grade::Fail { Severity::Critical } else { Severity::Warning };
+        let found = |fix| Finding::new(kind, severity, subject, format!("{} (node {})", indicator.in_full(), report.node), fix);
+        survey.findings.push(match indicator.fix.clone().or(usual_fix) {
+            Some(fix) => found(fix),
+            None => found("holdfast cluster health".to_owned()).needs("the cause repaired first; the command only checks again"),
+        });
+    }
+    paused(inputs.viewer.state(), survey);
+}
+
+fn is_listed_otherwise(indicator: &Indicator) -> bool {
+    let is_about_secrets = ["expiry", "rotation"].contains(&indicator.name) && indicator.status == Grade::Warn;
+    is_about_secrets || Kind::all().any(|kind| kind.indicator() == Some(indicator.name))
+}
+
+fn paused(state: &State, survey: &mut Survey) {
+    for (environment, home) in state.rotation().homes() {
+        for connection in home.connections.values().filter(|connection| connection.is_paused) {
+            let detail = "the connection is paused since a restore or an offboarding".to_owned();
+            let fix = format!("holdfast connection check {} -e {environment}", connection.name);
+            survey
+                .findings
+                .push(Finding::new(Kind::Health, Severity::Warning, connection.name.as_str(), detail, fix).within(environment));
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! The health indicators that summarize findings. They only warn. Any valid token sees their details, so those name no secret or token.
+
+use super::findings::{Finding, Kind};
+use node_domain::guard::Severity;
+use node_services::health::Indicator;
+use node_services::health::indicators::{pass, warn};
+use std::collections::BTreeSet;
+
+pub(super) const ROOT_TOKEN: &str = "root-token";
+pub(super) const ROLE_IDS: &str = "role-ids";
+const ROLES_NAMED_MAX: usize = 10;
+
+pub(super) fn of(findings: &[Finding]) -> Vec<Indicator> {
+    let names: BTreeSet<_> = Kind::all().filter_map(Kind::indicator).collect();
+    let indicator = |name: &'static str| {
+        let open: Vec<_> =
+            findings.iter().filter(|found| found.indicator == Some(name) && found.severity > Severity::Note).collect();
+        match name {
+            ROOT_TOKEN => Some(root_token(open.len())),
+            ROLE_IDS => (!open.is_empty()).then(|| role_ids(&open)),
+            _ => Some(summary(name, &open)),
+        }
+    };
+    names.into_iter().filter_map(indicator).collect()
+}
+
+fn summary(name: &'static str, open: &[&Finding]) -> Indicator {
+    if open.is_empty() {
+        return pass(name, "nothing needs attention".to_owned()).with(0.0, "findings");
+    }
+    let kinds: BTreeSet<_> = open.iter().map(|found| found.kind.word()).collect();
+    let why = format!("holdfast posture --kind {} shows what to do", Vec::from_iter(kinds).join(","));
+    warn(name, "something needs attention".to_owned()).because(why).with(open.len() as f64, "findings")
+}
+
+/// Unauthenticated clients are not told that there is a root token.
+fn root_token(count: usize) -> Indicator {
+    if count == 0 {
+        return pass(ROOT_TOKEN, "no root token is overdue to be revoked".to_owned());
+    }
+    let why = "a root token that never expires is still active; revoke it once users are set up (holdfast token revoke --self); any \
+               child tokens will be revoked with it; holdfast operator root generates a new one when needed";
+    warn(ROOT_TOKEN, "a credential from the initial setup should be revoked".to_owned())
+        .because(why.to_owned())
+        .with(count as f64, "tokens")
+}
+
+fn role_ids(open: &[&Finding]) -> Indicator {
+    let names: Vec<&str> = open.iter().take(ROLES_NAMED_MAX).map(|found| found.subject.as_str()).collect();
+    let why = format!(
+        "these AppRole roles log in by a role id that old journal records contain: {}. Delete and recreate each with a new role id, or \
+         set bind_secret_id=true",
+        names.join(", ")
+    );
+    warn(ROLE_IDS, "some credentials should be replaced".to_owned()).because(why).with(open.len() as f64, "roles")
+}

@@ -1,0 +1,42 @@
+//! Computes the list of open work in the background. Every node updates its health and metrics from it; the leader also raises alerts.
+
+use super::findings::{self, Kind, Scope};
+use super::notices::Notices;
+use super::service::Shared;
+use super::viewer::Viewer;
+use super::{indicators, metrics};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The pause between scans grows with the state, so that scanning takes a small share of a core at any size.
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+
+pub(super) async fn run(shared: Arc<Shared>) {
+    let scope = Scope { kinds: Kind::all().filter(|kind| kind.is_monitored()).collect(), ..Scope::everything() };
+    let (mut notices, mut pause) = (Notices::default(), PAUSE_MIN);
+    loop {
+        tokio::time::sleep(pause).await;
+        let view = shared.services().view();
+        if !view.state.is_founded() {
+            continue;
+        }
+        pause =
+            Duration::from_millis(view.state.secret_count() + view.state.token_count() as u64 / 2).clamp(PAUSE_MIN, PAUSE_MAX);
+        let now = shared.now(&view.state);
+        let viewer = Viewer::cluster(&shared, view, now);
+        let Ok(survey) = findings::survey(&shared, viewer.clone(), scope.clone()).await else { continue };
+        shared.dates.sweep();
+        *shared.indicators.lock() = indicators::of(&survey.findings);
+        metrics::set_findings(&survey.findings);
+        let due = notices.due(viewer.state(), &survey.findings);
+        // Nodes of older releases cannot read every kind of alert.
+        if shared.context.replica.leads() && viewer.state().check_level(node_domain::operation::Operation::ExpiryRotate).is_ok() {
+            for concern in due {
+                if !concern.raise(&shared.services().engine, "posture").await {
+                    break;
+                }
+            }
+        }
+    }
+}

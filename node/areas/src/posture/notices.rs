@@ -1,0 +1,78 @@
+//! Decides which findings need an alert: each gets one while it is open, and another when its severity rises.
+//!
+//! Every node follows the findings and the alerts, so a new leader repeats none.
+
+use super::findings::{Finding, Kind};
+use node_core::concern::Concern;
+use node_domain::areas::posture::limits::LEAD_MS_DEFAULT;
+use node_domain::guard::{AlertKind, Severity};
+use node_domain::ids::Stamp;
+use node_domain::quoting::without_tokens;
+use node_domain::{State, limits};
+use std::collections::BTreeMap;
+
+/// More new findings of one kind and severity share one alert.
+const SEPARATE_MAX: usize = 5;
+const MANUAL: &str = "posture.md#open-work";
+
+#[derive(Default)]
+pub(super) struct Notices {
+    /// `None` before the first scan. Each finding has the time from which an alert is about it, or `None` once there was one.
+    open: Option<BTreeMap<(String, Severity), Option<Stamp>>>,
+    scanned: Stamp,
+}
+
+impl Notices {
+    /// The alerts that are missing. A finding must be in two scans in a row, because the leader resolves some by itself after a start.
+    pub(super) fn due(&mut self, state: &State, findings: &[Finding]) -> Vec<Concern> {
+        // After a restart, it is not known since when a finding is open.
+        let new_since =
+            if self.open.is_some() { self.scanned } else { Stamp(state.stamp().0.saturating_sub(LEAD_MS_DEFAULT * 1000)) };
+        let (before, mut open) = (self.open.take().unwrap_or_default(), BTreeMap::new());
+        let mut missing = BTreeMap::<_, Vec<&Finding>>::new();
+        for found in findings.iter().filter(|found| found.severity > Severity::Note) {
+            let Some(kind) = found.alert else { continue };
+            let key = (subject(found), found.severity);
+            let was_raised = |since: Stamp| {
+                let (shared, mut alerts) = (shared_subject(found.kind), state.guard().outbox.alerts());
+                alerts.any(|alert| {
+                    alert.last > since
+                        && alert.kind == kind
+                        && alert.severity >= found.severity
+                        && [&key.0, &shared].contains(&&alert.subject)
+                })
+            };
+            let known = before.get(&key).copied();
+            let since = known.unwrap_or(Some(new_since)).filter(|since| !was_raised(*since));
+            if open.insert(key, since).is_none() && known.is_some() && since.is_some() {
+                missing.entry((kind, found.kind, found.severity)).or_default().push(found);
+            }
+        }
+        (self.open, self.scanned) = (Some(open), state.stamp());
+        missing.into_iter().flat_map(|(group, findings)| concerns(group, &findings)).collect()
+    }
+}
+
+fn concerns((alert, kind, severity): (AlertKind, Kind, Severity), findings: &[&Finding]) -> Vec<Concern> {
+    let concern = |subject, text| Concern { kind: alert, severity, subject, text, manual: MANUAL };
+    if findings.len() <= SEPARATE_MAX {
+        let text = |found: &Finding| format!("{}: {}. Fix: `{}`", found.place(), found.detail, found.fix);
+        return findings.iter().map(|found| concern(subject(found), text(found))).collect();
+    }
+    let names: Vec<String> = findings.iter().take(SEPARATE_MAX).map(|found| found.place()).collect();
+    let text =
+        format!("`holdfast posture --kind {}` has {} new findings, such as {}", kind.word(), findings.len(), names.join(", "));
+    vec![concern(shared_subject(kind), text)]
+}
+
+/// It has only characters that an alert stores unchanged, so that it finds that alert again.
+fn subject(found: &Finding) -> String {
+    // The subject of a capacity finding names its limit.
+    let text = if found.kind == Kind::Capacity { found.place() } else { format!("{} {}", found.kind.word(), found.place()) };
+    let is_plain = |letter: &char| *letter == ' ' || letter.is_ascii_graphic() || letter.is_alphanumeric();
+    limits::cut(without_tokens(text.chars().filter(is_plain).collect()), limits::ALERT_SUBJECT_BYTES_MAX)
+}
+
+fn shared_subject(kind: Kind) -> String {
+    format!("{}: several findings", kind.word())
+}

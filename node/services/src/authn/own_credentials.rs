@@ -1,0 +1,52 @@
+//! Rejections of the credential with which an auth mount logs in at its provider. Most of these have no readable expiry date.
+//!
+//! The alert is the only record, so that every node knows of a rejection that one has seen.
+
+use node_core::concern::Concern;
+use node_core::engine::Engine;
+use node_domain::guard::{Alert, AlertKind, Severity};
+use node_domain::ids::EnvironmentName;
+use node_domain::policy::vault_settings::{DIRECTORIES, HOME};
+use node_domain::vault_paths::to_vault;
+use node_domain::{State, limits};
+use proto_text::shell_word;
+
+/// The mount whose credential is stored at `path`.
+#[must_use]
+pub fn mount_of(path: &str) -> String {
+    format!("auth/{}", to_vault(path.strip_prefix(DIRECTORIES).unwrap_or(path)))
+}
+
+/// The command that replaces the credential at `path`, and keeps the mount's other settings.
+#[must_use]
+pub fn replacement(path: &str) -> String {
+    format!("holdfast put {} -e {HOME} --patch password=-", shell_word(path))
+}
+
+/// The alert about a rejection of the current credential at `path`, unless it was acknowledged.
+#[must_use]
+pub fn rejection<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
+    newest_alert(state, path).filter(|alert| alert.acknowledged.is_none())
+}
+
+/// Raises that alert, once. `state` is the one from which the credential was read.
+pub(crate) async fn report_rejection(engine: &Engine, state: &State, path: &str, why: &str) {
+    let is_known = newest_alert(state, path)
+        .is_some_and(|alert| alert.acknowledged.is_none() || state.stamp() < alert.first.plus_ms(limits::ALERT_REPEAT_MS));
+    let Some(subject) = subject(state, path).filter(|_| !is_known) else { return };
+    let text = format!("logins at {} fail: {why}. `{}` stores a new credential", mount_of(path), replacement(path));
+    let concern =
+        Concern { kind: AlertKind::Expiry, severity: Severity::Critical, subject, text, manual: "posture.md#deadlines" };
+    Box::pin(concern.raise(engine, "login")).await;
+}
+
+fn newest_alert<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
+    let subject = subject(state, path)?;
+    state.guard().outbox.alerts().rfind(|alert| alert.kind == AlertKind::Expiry && alert.subject == subject).map(|alert| &**alert)
+}
+
+/// It names the version, so that a new credential starts afresh.
+fn subject(state: &State, path: &str) -> Option<String> {
+    let version = state.environment(&EnvironmentName::parse(HOME).ok()?).ok()?.secrets.get(path)?.live()?.number;
+    Some(limits::cut(format!("credential v{version} of {}", mount_of(path)), limits::ALERT_SUBJECT_BYTES_MAX))
+}
