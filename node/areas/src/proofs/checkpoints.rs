@@ -1,5 +1,6 @@
 //! Requests checkpoints, on demand and on the schedule, and converts the state to the public formats.
 
+use super::tile_groups::TileGroups;
 use super::{metrics, witnesses};
 use crate::feature::FeatureContext;
 use node_core::engine::View;
@@ -34,13 +35,14 @@ pub(super) struct Checkpoints {
     pub(super) context: FeatureContext,
     /// Why signing or publishing fails on this node, by task.
     pub(super) problems: Mutex<BTreeMap<String, String>>,
+    pub(super) groups: Arc<TileGroups>,
     /// Concurrent calls share a round.
     requesting: tokio::sync::Semaphore,
 }
 
 impl Checkpoints {
     pub(super) fn new(context: FeatureContext) -> Checkpoints {
-        Checkpoints { context, problems: Mutex::default(), requesting: tokio::sync::Semaphore::new(1) }
+        Checkpoints { context, problems: Mutex::default(), groups: Arc::default(), requesting: tokio::sync::Semaphore::new(1) }
     }
 
     /// Remembers how a task's last attempt ended, and logs a failure once.

@@ -15,6 +15,7 @@ mod records;
 mod service;
 mod signer;
 mod summary;
+mod tile_groups;
 mod witness_client;
 mod witnesses;
 

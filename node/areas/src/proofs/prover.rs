@@ -1,13 +1,13 @@
 //! Builds proofs from the tile hashes in the state and the records of one or two tiles. Each proof is verified before it is returned.
 
 use super::branch_tree::{BranchTree, branch_of};
-use super::checkpoints::key_file;
-use super::records::Records;
+use super::checkpoints::{Checkpoints, key_file};
+use super::records::{Records, offloaded};
+use super::tile_groups::TileGroups;
 use node_core::archive::Archive;
 use node_core::status::Refused;
 use node_domain::State;
 use node_domain::areas::proofs::{TILE_RECORDS, Tree};
-use node_services::request::ServiceContext;
 use proto_proof::merkle::{self, Hash};
 use proto_proof::{Checkpoint, Consistency, Inclusion, Invalid, KeyFile, TreeHead};
 use std::collections::BTreeMap;
@@ -19,6 +19,7 @@ pub(super) struct Prover<'a> {
     keys: KeyFile,
     records: Records,
     archive: Arc<Archive>,
+    groups: Arc<TileGroups>,
     /// The tree of the last checkpoint, if that ends in the branch of an old primary.
     branch: Option<BranchTree>,
     /// Leaf hashes of the tiles that were read, by their first record and length. A request needs at most one for each proof, and one more.
@@ -26,12 +27,14 @@ pub(super) struct Prover<'a> {
 }
 
 impl<'a> Prover<'a> {
-    pub(super) fn new(services: &Arc<ServiceContext>, state: &'a State) -> Prover<'a> {
+    pub(super) fn new(checkpoints: &Checkpoints, state: &'a State) -> Prover<'a> {
+        let services = &checkpoints.context.services;
         Prover {
             state,
             keys: key_file(state),
             records: Records::new(services),
             archive: services.archive.clone(),
+            groups: checkpoints.groups.clone(),
             branch: None,
             leaves: BTreeMap::new(),
         }
@@ -118,11 +121,12 @@ impl<'a> Prover<'a> {
         if range.end - range.start < TILE_RECORDS {
             return self.inside_tile(tree, size, range).await;
         }
-        let mut hashes: Vec<Hash> = whole.clone().map(|tile| tree.tiles[tile as usize]).collect();
+        let mut tail = Vec::new();
         if !range.end.is_multiple_of(TILE_RECORDS) {
-            hashes.push(self.inside_tile(tree, size, whole.end * TILE_RECORDS..range.end).await?);
+            tail.push(self.inside_tile(tree, size, whole.end * TILE_RECORDS..range.end).await?);
         }
-        Ok(merkle::root(&hashes))
+        let (groups, tree) = (self.groups.clone(), tree.clone());
+        offloaded(move || groups.root(&tree, whole, &tail)).await
     }
 
     async fn inside_tile(&mut self, tree: &Tree, size: u64, range: Range<u64>) -> Result<Hash, Refused> {

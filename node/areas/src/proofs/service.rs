@@ -97,7 +97,7 @@ impl ProofsService {
         }
         let _reader = self.readers.acquire().await;
         let (state, mut proofs) = (&view.state, Vec::new());
-        let mut prover = Prover::new(&self.services, state);
+        let mut prover = Prover::new(&self.checkpoints, state);
         for &record in &message.records {
             let checkpoint = given.clone().or_else(|| covering(state, record).map(|newest| signed_note(state, newest)));
             let proof = prover.inclusion(record, &checkpoint.ok_or_else(no_checkpoint)?).await?;
@@ -118,7 +118,7 @@ impl ProofsService {
         let state = &view.state;
         let new = given.or_else(|| state.areas().proofs.latest().map(|latest| signed_note(state, latest)));
         let _reader = self.readers.acquire().await;
-        let proof = Prover::new(&self.services, state).consistency(&old, &new.ok_or_else(no_checkpoint)?).await?;
+        let proof = Prover::new(&self.checkpoints, state).consistency(&old, &new.ok_or_else(no_checkpoint)?).await?;
         Ok(v1::ProveConsistencyResponse { text: proof.to_string() })
     }
 

@@ -2,9 +2,9 @@
 
 use super::checkpoints::Checkpoints;
 use super::records::{Records, offloaded};
+use super::tile_groups::TileGroups;
 use node_core::status::Refused;
-use node_domain::State;
-use node_domain::areas::proofs::{NodeSignature, ProofsUpkeep, Round, TILE_RECORDS};
+use node_domain::areas::proofs::{NodeSignature, ProofsUpkeep, Round, TILE_RECORDS, Tree};
 use proto_proof::merkle::{Hash, root};
 use proto_proof::{Origin, TreeHead};
 use std::collections::BTreeMap;
@@ -54,10 +54,10 @@ impl Tiles {
         let Some(round) = proofs.round().filter(|round| round.epoch == state.epoch()).cloned() else { return Ok(Progress::Idle) };
         let mut records = Records::new(services);
         if round.awaits(services.node_id) {
-            let (cluster, signed) = (*state.cluster(), signed_tiles(state, &round));
+            let (cluster, signed) = (*state.cluster(), proofs.tree(round.first).cloned());
             // Hashing can take minutes, and a view keeps old state alive.
             drop(view);
-            let upkeep = self.sign(checkpoints, &mut records, (cluster, &round), signed?).await?;
+            let upkeep = self.sign(checkpoints, &mut records, (cluster, &round), signed).await?;
             return checkpoints.submit(upkeep).await.map(|()| Progress::More);
         }
         let unsigned = proofs.tree(round.first).map_or(round.first, |tree| tree.next_record());
@@ -87,10 +87,12 @@ impl Tiles {
         checkpoints: &Checkpoints,
         records: &mut Records,
         (cluster, round): ([u8; 16], &Round),
-        signed: Signed,
+        signed: Option<Tree>,
     ) -> Result<ProofsUpkeep, Refused> {
         let start = |tile: u64| round.first + tile * TILE_RECORDS;
-        if let Some((count, tail)) = signed.tail
+        // A node that signs late finds the round's own checkpoint here, and states its own root whether that agrees or not.
+        let previous = signed.as_ref().map(|tree| &tree.checkpoint).filter(|checkpoint| checkpoint.round != round.id);
+        if let Some((count, tail)) = previous.and_then(|checkpoint| Some((checkpoint.size % TILE_RECORDS, checkpoint.tail?)))
             && root(&records.hashes(start(round.base)..start(round.base) + count).await?) != tail
         {
             return Err(Refused::data_loss("this node's records differ from the previous checkpoint, so it does not sign"));
@@ -101,8 +103,9 @@ impl Tiles {
         }
         let rest = records.hashes(start(round.size / TILE_RECORDS)..round.first + round.size).await?;
         let tail = (!rest.is_empty()).then(|| root(&rest));
-        let all: Vec<Hash> = signed.tiles.into_iter().chain(tiles.iter().copied()).chain(tail).collect();
-        let root = offloaded(move || root(&all)).await?;
+        let added: Vec<Hash> = tiles.iter().copied().chain(tail).collect();
+        let (groups, base) = (checkpoints.groups.clone(), round.base);
+        let root = offloaded(move || extended_root(&groups, signed.as_ref(), base, &added)).await??;
         let head = TreeHead { origin: Origin { cluster, epoch: round.epoch.into(), first: round.first }, size: round.size, root };
         let signer = &checkpoints.context.checkpoint_signer;
         let (node, bytes) = (checkpoints.context.services.node_id, signer.sign(head.to_string().as_bytes()).to_vec());
@@ -111,21 +114,12 @@ impl Tiles {
     }
 }
 
-/// What earlier checkpoints have fixed. A node signs only a tree that extends it.
-#[derive(Default)]
-struct Signed {
-    tiles: Vec<Hash>,
-    /// The number of records after those tiles, and their hash.
-    tail: Option<(u64, Hash)>,
-}
-
-fn signed_tiles(state: &State, round: &Round) -> Result<Signed, Refused> {
-    let Some(tree) = state.areas().proofs.tree(round.first) else { return Ok(Signed::default()) };
-    let checkpoint = &tree.checkpoint;
-    if root(&tree.tiles.iter().copied().chain(checkpoint.tail).collect::<Vec<_>>()) != checkpoint.root {
+/// The root over the first `base` tiles that earlier checkpoints have signed, and the `added` ones.
+fn extended_root(groups: &TileGroups, signed: Option<&Tree>, base: u64, added: &[Hash]) -> Result<Hash, Refused> {
+    let Some(tree) = signed else { return Ok(root(added)) };
+    let stored = tree.tiles.len() as u64;
+    if groups.root(tree, 0..stored, tree.checkpoint.tail.as_slice()) != tree.checkpoint.root {
         return Err(Refused::data_loss("the stored tree does not match its checkpoint, so this node does not sign"));
     }
-    // A node that signs late finds the round's own checkpoint here, and states its own root whether that agrees or not.
-    let tail = checkpoint.tail.filter(|_| checkpoint.round != round.id).map(|tail| (checkpoint.size % TILE_RECORDS, tail));
-    Ok(Signed { tiles: tree.tiles.iter().take(round.base as usize).copied().collect(), tail })
+    Ok(groups.root(tree, 0..base.min(stored), added))
 }

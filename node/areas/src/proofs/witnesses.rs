@@ -132,7 +132,10 @@ impl Exchange<'_> {
         let mut path = Vec::new();
         if (1..checkpoint.size).contains(&old_size) {
             let ranges = merkle::consistency_ranges(old_size, checkpoint.size);
-            path = Prover::new(services, self.state).path(&note.head, ranges).await.map_err(|refused| refused.to_string())?;
+            path = Prover::new(self.checkpoints, self.state)
+                .path(&note.head, ranges)
+                .await
+                .map_err(|refused| refused.to_string())?;
         }
         add_checkpoint(&services.outgoing, self.witness, (old_size, &path), &note).await
     }

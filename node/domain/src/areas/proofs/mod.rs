@@ -21,8 +21,6 @@ pub type Hash = [u8; 32];
 pub const TILE_RECORDS: u64 = 4_096;
 /// Most tiles that one round adds: 256 KiB of hashes. A longer journal takes several rounds.
 pub const ROUND_TILES_MAX: u64 = 8_192;
-/// Most tiles of one tree: 32 MiB of hashes for 4.3 billion records.
-pub const TREE_TILES_MAX: u64 = 1 << 20;
 /// A round without a majority after this long may be replaced.
 pub const ROUND_TIMEOUT_MS: u64 = 5 * 60_000;
 /// Most witnesses in the state. A new one replaces the one that has been silent longest.

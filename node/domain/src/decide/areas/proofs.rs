@@ -2,7 +2,7 @@
 
 use crate::areas::proofs::{
     Hash, NodeSignature, ProofsCommand, ProofsEvent, ProofsUpkeep, ROUND_TILES_MAX, ROUND_TIMEOUT_MS, Round, SignedCheckpoint,
-    TILE_RECORDS, TREE_TILES_MAX, WitnessRefusal,
+    TILE_RECORDS, WitnessRefusal,
 };
 use crate::areas::{AreaEvent, Described};
 use crate::decide::{Answer, Context, Decided, Desk, alert};
@@ -78,10 +78,7 @@ fn request(state: &State, first: u64, now: Stamp) -> Result<ProofsEvent, Rejecti
         return Err(Rejection::invalid(format!("no tree can begin at record {first} yet")));
     }
     let base = state.areas().proofs.tree(first).map_or(0, |tree| tree.tiles.len() as u64);
-    if base >= TREE_TILES_MAX {
-        return Err(Rejection::Limit(format!("the tree has reached its limit of {} records", TREE_TILES_MAX * TILE_RECORDS)));
-    }
-    let size = (id + 1 - first).min((base + ROUND_TILES_MAX).min(TREE_TILES_MAX) * TILE_RECORDS);
+    let size = (id + 1 - first).min((base + ROUND_TILES_MAX) * TILE_RECORDS);
     let round = Round { id, epoch: state.epoch(), first, size, base, voters, at: now, signatures: Vec::new() };
     Ok(ProofsEvent::Requested(Arc::new(round)))
 }
