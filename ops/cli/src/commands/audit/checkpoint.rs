@@ -75,9 +75,11 @@ impl Keys {
 
 pub(super) async fn create(session: &Session, client: &Client) -> Result<v1::Checkpoint, Failure> {
     let proofs = client.proofs();
-    let checkpoint = once_signed(session, || proofs.create_checkpoint(v1::CreateCheckpointRequest {}))
-        .await
-        .doing(|| "sign a checkpoint".to_owned())?;
+    let signed = match proofs.create_checkpoint(v1::CreateCheckpointRequest {}).await {
+        Err(error) if error.code == Code::Aborted => wait_for_new(session, client).await,
+        answer => answer,
+    };
+    let checkpoint = signed.doing(|| "sign a checkpoint".to_owned())?;
     for witness in &checkpoint.missing_witnesses {
         session.out.warn(&format!("witness {witness} has not cosigned this checkpoint: see `holdfast cluster health`"));
     }
@@ -112,6 +114,15 @@ where
             answer => return answer,
         }
     }
+}
+
+/// Waits for a checkpoint of all records so far. Repeating a request for a new one would never end on a slow cluster, because each
+/// attempt is a record that needs the next round. A proof of one fixed record can be repeated.
+pub(super) async fn wait_for_new(session: &Session, client: &Client) -> Result<v1::Checkpoint, ClientError> {
+    let (proofs, head) = (client.proofs(), client.audit().head(v1::HeadRequest {}).await?);
+    let request = v1::ProveRequest { records: vec![head.seq], checkpoint: String::new() };
+    once_signed(session, || proofs.prove(request.clone())).await?;
+    proofs.get_checkpoint(v1::GetCheckpointRequest {}).await
 }
 
 pub(super) fn document(checkpoint: &v1::Checkpoint) -> Value {

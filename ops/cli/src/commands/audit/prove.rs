@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use proto_client::v1;
 use proto_proof::{Checkpoint, Proof};
+use tonic::Code;
 
 use super::{
-    checkpoint::{deliver, once_signed},
+    checkpoint::{deliver, once_signed, wait_for_new},
     evidence::{self, read_text},
 };
 use crate::{
@@ -48,7 +49,13 @@ impl Prove {
         let proofs = client.proofs();
         let text = if let Some(old) = &old {
             let request = v1::ProveConsistencyRequest { old_checkpoint: old.to_string(), new_checkpoint: checkpoint };
-            let answer = once_signed(session, || proofs.prove_consistency(request.clone())).await;
+            let answer = match proofs.prove_consistency(request.clone()).await {
+                Err(error) if error.code == Code::Aborted && new.is_none() => {
+                    let new_checkpoint = wait_for_new(session, &client).await.doing(|| "sign a checkpoint".to_owned())?.text;
+                    proofs.prove_consistency(v1::ProveConsistencyRequest { new_checkpoint, ..request }).await
+                }
+                answer => answer,
+            };
             answer.doing(|| "prove that the checkpoints are consistent".to_owned())?.text
         } else {
             let request = v1::ProveRequest { records: self.record.into_iter().collect(), checkpoint };
