@@ -47,8 +47,6 @@ pub const TEXT_BYTES_MAX: usize = 1024;
 
 /// Starts of timelines that are remembered.
 pub const TIMELINES_MAX: usize = 64;
-/// Most segments of the journal in the backup store: 3 TB at the usual 16 MiB, in 20 MB of state.
-pub const ARCHIVED_SEGMENTS_MAX: usize = 200_000;
 /// Most tags on one secret.
 pub const TAGS_MAX: usize = 64;
 /// Longest tag or key of custom metadata, in bytes.

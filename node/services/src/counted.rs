@@ -93,6 +93,7 @@ const METRICS: &[Metric] = &[
     counter("holdfast_database_evictions_total", "", "Databases that were closed to stay within the cache budget"),
     gauge("holdfast_journal_verified_seq", "", "Newest record of the journal that was checked on this node's disk"),
     gauge("holdfast_journal_archived_seq", "", "Newest journal record that is archived in the backup store"),
+    gauge("holdfast_journal_archive_faults", "", "Archived journal segments that this node has found missing or damaged"),
     gauge("holdfast_journal_unindexed_records", "", "Journal records that are not indexed yet; queries about them take longer"),
     gauge("holdfast_ready", "", "1 while the node answers requests"),
     gauge("holdfast_leader", "", "1 while the node is the leader"),

@@ -161,6 +161,8 @@ pub(super) fn start_managers(
     until(stop, tasks, counted::keep_counting());
     until(stop, tasks, journal_index::tell(door.index.clone()));
     until(stop, tasks, archive::keep_moving(door.archive.clone(), replica.clone()));
+    until(stop, tasks, archive::keep_checking(door.archive.clone()));
+    until(stop, tasks, archive::keep_scrubbing(door.archive.clone()));
     until(stop, tasks, archive::keep_copying(door.archive.clone(), replica.clone()));
     let (engine, clock) = (door.engine.clone(), ambient.clock.clone());
     let areas = Areas {

@@ -36,7 +36,7 @@ pub use storage::{
     RealDisk,
     snapshot::{Checked, Contents, SnapshotError, SnapshotHeader, StatePoint},
 };
-pub use store::{Abandoned, CONTINUOUS_FILES_MAX, LocalCopy, Store, StoreError, without_credentials};
+pub use store::{Abandoned, CONTINUOUS_FILES_MAX, LocalCopy, ObjectVersion, Store, StoreError, without_credentials};
 pub use succession::{Revocation, Succession};
 pub use timelines::TimelineError;
 pub use variables::{bare_value, is_of_a_service, is_store_variable};

@@ -134,6 +134,7 @@ pub struct OpenCopy {
     segment: u64,
     blocks: Vec<BlockAt>,
     first_seq: u64,
+    chain_before: [u8; 32],
     chain: [u8; 32],
 }
 
@@ -143,9 +144,22 @@ impl OpenCopy {
     /// # Errors
     /// When it is another file, does not open or is damaged, or the disk refuses.
     pub fn open(disk: Arc<dyn Disk>, path: &Path, digest: &[u8; 32], identity_key: &Key) -> Result<OpenCopy, CopyError> {
+        OpenCopy::open_any(disk, path, Some(digest), identity_key)
+    }
+
+    /// As [`open`](OpenCopy::open). Without a digest the copy may be truncated, so the caller must compare a chain hash.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn open_any(
+        disk: Arc<dyn Disk>,
+        path: &Path,
+        digest: Option<&[u8; 32]>,
+        identity_key: &Key,
+    ) -> Result<OpenCopy, CopyError> {
         let file = disk.open(path)?;
         let bytes = disk::read_all(&*file, SEGMENT_BYTES_MAX)?;
-        if blake3::hash(&bytes) != *digest {
+        if digest.is_some_and(|digest| blake3::hash(&bytes) != *digest) {
             return Err(CopyError::Digest);
         }
         let (identity, segment) = end_of(&bytes).ok_or_else(|| CopyError::Damaged("its trailer is missing".into()))?;
@@ -158,7 +172,22 @@ impl OpenCopy {
         let mut trail = Trail::starting_at(start);
         recovery::read_as_far_as_it_goes(&*disk, &opened, &mut |at, frame| trail.follow(&codec, at, frame))?;
         let (blocks, chain) = (trail.blocks.found, trail.chain);
-        Ok(OpenCopy { disk, path: path.to_owned(), codec, segment, blocks, first_seq: start.next_seq, chain })
+        Ok(OpenCopy {
+            disk,
+            path: path.to_owned(),
+            codec,
+            segment,
+            blocks,
+            first_seq: start.next_seq,
+            chain_before: start.chain,
+            chain,
+        })
+    }
+
+    /// The link before its first record.
+    #[must_use]
+    pub fn chain_before(&self) -> [u8; 32] {
+        self.chain_before
     }
 
     /// Its first record.

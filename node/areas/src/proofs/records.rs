@@ -84,7 +84,7 @@ fn read_blocks(journal: &Journal, range: Range<u64>) -> Result<Vec<Bytes>, Journ
 
 fn refusal(why: &Unreached) -> Refused {
     match why {
-        Unreached::Missing(_) | Unreached::Changed { .. } => Refused::data_loss(why.to_string()),
+        Unreached::Missing(_) | Unreached::Changed { .. } | Unreached::Journal(_) => Refused::data_loss(why.to_string()),
         Unreached::Away { .. } | Unreached::Backup(_) | Unreached::NoBackup => Refused::Later(why.to_string()),
         Unreached::Busy => Refused::resource_exhausted(why.to_string()),
         // A node that has just joined or was just restored is still fetching them.

@@ -8,6 +8,7 @@ use node_domain::State;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
 use node_domain::policy::ROOT;
+use node_services::api::audit;
 use node_services::api::audit::coverage::{self, Reach};
 use node_services::request::ServiceContext;
 use proto::v1;
@@ -22,8 +23,6 @@ use tokio::time::Instant;
 const PAGE_TIME: Duration = Duration::from_secs(2);
 const ACTORS_MAX: usize = 1_000;
 const NEWEST_MAX: usize = 20;
-/// The search for the start of a period stops this close to it. Reading on is cheaper than more probes.
-const SEARCH_RECORDS: u64 = 16_384;
 const DAY_US: u64 = 86_400_000_000;
 
 /// One page of the records up to `head`.
@@ -37,7 +36,7 @@ pub(super) async fn page(
     let end = if request.to_seq == 0 { head } else { request.to_seq.min(head) } + 1;
     let (mut records, oldest_seq) = (Records::new(services), services.archive.first_seq());
     let mut next = match request.from_seq {
-        0 => start_of(&mut records, oldest_seq..end, counts.period_us.start).await?,
+        0 => start_of(services, counts.period_us.start).await?.max(oldest_seq),
         from_seq => from_seq,
     };
     let deadline = Instant::now() + PAGE_TIME;
@@ -63,18 +62,14 @@ pub(super) async fn page(
     Ok(page)
 }
 
-/// A record at or shortly before the first one of the period. Times increase along the journal.
-async fn start_of(records: &mut Records, mut range: Range<u64>, from_us: u64) -> Result<u64, Refused> {
-    while from_us > 0 && range.end.saturating_sub(range.start) > SEARCH_RECORDS {
-        let middle = range.start.midpoint(range.end);
-        let leaf = records.one(middle).await?;
-        if Leaf::decode(&leaf).map_err(|error| unreadable(&error))?.stamp_us < from_us {
-            range.start = middle;
-        } else {
-            range.end = middle;
-        }
+/// A record at or shortly before the first one of the period. No archived file is read to find it.
+async fn start_of(services: &ServiceContext, from_us: u64) -> Result<u64, Refused> {
+    let index = services.index.clone();
+    let on_disk = audit::offloaded(move || index.first_since(from_us)).await?;
+    if on_disk > services.journal.first_seq() {
+        return Ok(on_disk);
     }
-    Ok(range.start)
+    Ok(on_disk.min(services.view().state.areas().archive.last_before(Stamp(from_us)).0 + 1))
 }
 
 fn unreadable(error: &LeafError) -> Refused {

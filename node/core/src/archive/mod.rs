@@ -2,14 +2,19 @@
 //!
 //! The node that leads copies a segment out once it is old enough, reads it back, and says on the log what lies in the store. Every node holds that
 //! file against the log and against its own records before it removes them ([`moving`]). Whoever asks for older records gets them from
-//! the store ([`reading`], [`search`]). A file that is missing or changed is named, and never passed over.
+//! the store ([`reading`], [`search`]). A file that is missing or changed is reported ([`check`]), and its records are read from
+//! the audit backup instead.
 
 pub(crate) mod backup;
+mod baseline;
+mod check;
 mod moving;
 mod reading;
 mod search;
 
-pub use backup::{BRANCH_HEAD, BackupStatus, BranchReader, UnrestoredSearch, keep_copying};
+pub use backup::{BRANCH_HEAD, BackupStatus, BranchReader, UnrestoredSearch, keep_copying, keep_scrubbing};
+pub use baseline::{Baseline, BaselineError, BaselineId};
+pub use check::keep_checking;
 pub use moving::keep_moving;
 pub use reading::Reader;
 pub use search::PastSearch;
@@ -20,11 +25,13 @@ use crate::engine::Engine;
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::ids::Revision;
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::Disk;
 use storage::journal::{CopyError, OpenCopy};
+use storage_backup::Store;
 use storage_crypto::key::Key;
 use tokio::sync::Semaphore;
 
@@ -46,6 +53,8 @@ pub struct Archive {
     copies: AtomicU64,
     /// Why old records do not leave.
     trouble: Mutex<Option<String>>,
+    /// What is wrong with segments in the store, by their last records.
+    faults: Mutex<BTreeMap<u64, String>>,
 }
 
 /// Why old records cannot be read. None of these means that there were none.
@@ -65,11 +74,12 @@ pub enum Unreached {
     Backup(String),
     #[error("this node has no audit backup: set backup.to to the location that the cluster was restored from")]
     NoBackup,
+    #[error("the journal of this node cannot be read: {0}")]
+    Journal(String),
 }
 
 /// A file of the store that was held against what the log says of it, on this node's disk for as long as somebody reads it.
 struct Opened {
-    segment: ArchivedSegment,
     copy: OpenCopy,
     _scratch: Scratch,
 }
@@ -94,7 +104,19 @@ impl Archive {
         config: JournalConfig,
     ) -> Archive {
         let (readers, copies, trouble) = (Arc::new(Semaphore::new(READERS_MAX)), AtomicU64::new(0), Mutex::default());
-        Archive { engine, place, disk, data, identity_key, config, backup: backup::Backup::default(), readers, copies, trouble }
+        Archive {
+            engine,
+            place,
+            disk,
+            data,
+            identity_key,
+            config,
+            backup: backup::Backup::default(),
+            readers,
+            copies,
+            trouble,
+            faults: Mutex::default(),
+        }
     }
 
     /// Where this node's backup store is.
@@ -141,6 +163,12 @@ impl Archive {
 
     /// Fetches a file, and holds it against what the log says of it.
     async fn open(&self, segment: ArchivedSegment) -> Result<Opened, Unreached> {
+        let opened = self.fetch(segment).await;
+        self.note_fault(&segment, opened.as_ref().err());
+        opened
+    }
+
+    async fn fetch(&self, segment: ArchivedSegment) -> Result<Opened, Unreached> {
         let away = |error: BackupError| Unreached::Away { segment, why: error.to_string() };
         let scratch = self.scratch();
         let store = self.place.store().await.map_err(away)?;
@@ -157,7 +185,7 @@ impl Archive {
         if (copy.first_seq(), copy.next_seq(), copy.chain()) != (segment.first.0, segment.last.0 + 1, segment.chain) {
             return Err(Unreached::Changed { segment, why: "it contains different records than expected".to_owned() });
         }
-        Ok(Opened { segment, copy, _scratch: scratch })
+        Ok(Opened { copy, _scratch: scratch })
     }
 
     /// A name for a file on its way in or out, beside snapshots that are on theirs.
@@ -165,4 +193,9 @@ impl Archive {
         let number = self.copies.fetch_add(1, Ordering::Relaxed);
         Scratch(self.data.join("backups").join(format!("{number:08}.segment")))
     }
+}
+
+/// How many files one regular check looks at. Requests to an object store cost time and money.
+fn files_per_check(store: &Store) -> usize {
+    if store.local("").is_some() { 64 } else { 4 }
 }

@@ -2,6 +2,7 @@
 
 use super::{Archive, Reader, Unreached};
 use bytes::Bytes;
+use node_domain::ids::Stamp;
 use proto_record::leaf::Leaf;
 use std::ops::Range;
 use std::sync::Arc;
@@ -80,7 +81,8 @@ impl PastSearch {
         if segment.stamp.0 < self.stamps_us.start {
             // What is before it is older still.
             if self.oldest_first {
-                self.leave(segment.last.0);
+                let last = self.archive.engine.view().state.areas().archive.last_before(Stamp(self.stamps_us.start));
+                self.leave(last.max(segment.last).0);
             } else {
                 self.rest = 0..0;
             }

@@ -25,6 +25,9 @@ const TELLING: Duration = Duration::from_secs(30);
 
 /// The copy of the audit log that belongs to every snapshot. It is a trait because the archive, which makes it, depends on this module.
 pub trait AuditBackup: Send + Sync {
+    /// Verifies some of the copies up to the record `newest`, and replaces lost ones. Returns the fault that remains.
+    fn check(&self, newest: u64) -> BoxFuture<'_, Option<String>>;
+
     /// Copies all records up to `through` to the backup store.
     fn copy_through(&self, through: u64) -> BoxFuture<'_, Result<(), String>>;
 

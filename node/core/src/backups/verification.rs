@@ -103,7 +103,12 @@ impl Saving {
             (view.state.stamp(), view.state.keys().root(), view.state.recovery().full().map(|full| full.at));
         drop(view);
         tracker.progress.send_modify(|progress| progress.check_begun += 1);
-        let verified = self.verify().await;
+        let mut verified = self.verify().await;
+        if let Ok(Verified { restorable, .. }) = &mut verified
+            && restorable.problem.is_none()
+        {
+            restorable.problem = self.audit.check(restorable.revision).await;
+        }
         let now = self.backups.log_time(&self.engine.view().state);
         tracker.progress.send_modify(|progress| {
             progress.check_ended = progress.check_begun;

@@ -4,7 +4,7 @@ use super::{Area, Described, Recorded};
 use crate::ids::{EnvironmentName, Revision, Stamp};
 use crate::operation::Operation;
 use crate::record::{At, Digest, What};
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 /// A file in the store that holds one segment of the journal, as the node had it that led.
@@ -35,36 +35,48 @@ impl ArchivedSegment {
 
 /// Which segments lie in the store, by their last records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Archive(OrdMap<Revision, ArchivedSegment>);
+pub struct Archive {
+    segments: OrdMap<Revision, ArchivedSegment>,
+    /// The first record of each run of segments without a gap. It follows from `segments`.
+    starts: OrdSet<Revision>,
+}
 
 impl Archive {
     /// The newest record in the store; 0 where there is none.
     #[must_use]
     pub fn newest(&self) -> Revision {
-        self.0.get_max().map_or(Revision(0), |(last, _)| *last)
+        self.segments.get_max().map_or(Revision(0), |(last, _)| *last)
     }
 
     /// How many segments there are.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.0.len()
+        self.segments.len()
     }
 
     /// The segment that holds this record, where one does.
     #[must_use]
     pub fn holding(&self, record: Revision) -> Option<&ArchivedSegment> {
-        let (_, segment) = self.0.range(record..).next()?;
+        let (_, segment) = self.segments.range(record..).next()?;
         (segment.first <= record).then_some(segment)
     }
 
     /// The oldest record from which the store leads without a gap to `held`, the first that a node has itself; `held` where it does not.
     #[must_use]
     pub fn oldest_before(&self, held: Revision) -> Revision {
-        let mut oldest = held;
-        while let Some(segment) = oldest.0.checked_sub(1).and_then(|before| self.holding(Revision(before))) {
-            oldest = segment.first;
-        }
-        oldest
+        let before = Revision(held.0.saturating_sub(1));
+        self.holding(before).and(self.starts.range(..=before).next_back()).copied().unwrap_or(held)
+    }
+
+    /// The segments that end after this record, oldest first.
+    pub fn after(&self, record: Revision) -> impl Iterator<Item = &ArchivedSegment> {
+        self.segments.range(Revision(record.0.saturating_add(1))..).map(|(_, segment)| segment)
+    }
+
+    /// The last record of the newest segment that ends before this time; 0 if there is none.
+    #[must_use]
+    pub fn last_before(&self, stamp: Stamp) -> Revision {
+        self.segments.values().rev().find(|segment| segment.stamp < stamp).map_or(Revision(0), |segment| segment.last)
     }
 }
 
@@ -139,11 +151,14 @@ impl Area for Archive {
     }
 
     fn rows(&self) -> impl Iterator<Item = ArchivedSegment> + '_ {
-        self.0.values().copied()
+        self.segments.values().copied()
     }
 
     fn take(&mut self, row: ArchivedSegment) {
-        self.0.insert(row.last, row);
+        if self.segments.is_empty() || row.first.0.saturating_sub(1) > self.newest().0 {
+            self.starts.insert(row.first);
+        }
+        self.segments.insert(row.last, row);
     }
 
     fn new_names<'a>(&self, _event: &'a ArchiveEvent) -> Vec<&'a str> {

@@ -115,7 +115,12 @@ impl SnapshotsService {
             Err(BackupError::NoPlace) => Default::default(),
             Err(error) => return Err(refused(error)),
         };
+        let chain = match message.chain_at {
+            0 => None,
+            record => self.door.archive.chain_at(record).await.ok(),
+        };
         Ok(v1::ListSnapshotsResponse {
+            chain: chain.map(|link| storage_crypto::hex::encode(&link)).unwrap_or_default(),
             entries: set.entries.iter().map(json).collect(),
             place,
             bad: set.bad.into_iter().map(|(name, why)| format!("{name}: {why}")).collect(),

@@ -119,7 +119,7 @@ impl Drill {
     ) -> Result<(), Failure> {
         let bar = session.out.progress(5, "restoring");
         let is_newest = self.at_revision.is_none() && self.name.is_none();
-        let cluster = if is_newest && self.report_to_cluster { Some(freshness::ask_cluster(session).await) } else { None };
+        let cluster = if is_newest && self.report_to_cluster { Some(freshness::ask_cluster(session, 0).await) } else { None };
         let restored = scratch.restore(&self.from, self.at_revision, self.name.as_deref(), self.epoch).await?;
         report.restored(&restored, Step::took(started));
         let signer = scratch.signer()?.public().to_string();
@@ -128,7 +128,12 @@ impl Drill {
             Ok(Some(cluster)) if cluster.signer != signer => {
                 report.fail(freshness::STEP, "it is not of the cluster that the drill reports to")
             }
-            Ok(cluster) if is_newest => freshness::check(session, cluster.as_ref(), self.max_age, report),
+            Ok(cluster) if is_newest => {
+                freshness::check(session, cluster.as_ref(), self.max_age, report);
+                if cluster.is_some() {
+                    freshness::check_history(session, &restored, report).await?;
+                }
+            }
             Ok(_) => {}
         }
         bar.inc(1);
@@ -144,7 +149,9 @@ impl Drill {
         let first = checks::counts(&clients[0], &restored, report).await?;
         checks::first_secret(&clients[0], first.as_ref(), report, started).await?;
         checks::canaries(&clients[0], canaries, report).await?;
-        audit_history::check(session, &clients[0], &restored, report).await?;
+        if audit_history::verify(&self.from, scratch.identity_key(), &restored, report).await? {
+            audit_history::check(session, &clients[0], &restored, report).await?;
+        }
         bar.finish_and_clear();
         Ok(())
     }

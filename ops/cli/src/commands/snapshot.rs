@@ -169,7 +169,7 @@ fn existing(place: &str) -> Result<Store, Failure> {
 }
 
 /// As [`existing`], for commands that only read: it may be a snapshot archive.
-fn readable(place: &str) -> Result<Store, Failure> {
+pub(super) fn readable(place: &str) -> Result<Store, Failure> {
     let path = at_home(place);
     if !Path::new(&path).is_file() {
         return existing(place);
@@ -186,7 +186,7 @@ async fn set_of(store: &Store) -> Result<BackupSet, Failure> {
     store.set().await.map_err(refused)
 }
 
-fn refused(error: StoreError) -> Failure {
+pub(super) fn refused(error: StoreError) -> Failure {
     let exit = match &error {
         StoreError::Place { .. } | StoreError::Missing(_) | StoreError::Unmounted(_) | StoreError::BuiltWithoutS3 => Exit::Usage,
         StoreError::Store { .. } => Exit::Unavailable,

@@ -15,6 +15,8 @@ const EXTENSION: &str = ".records";
 /// No file that a node writes comes near these. They bound the memory that a foreign file can ask for.
 pub const BYTES_MAX: u64 = 128 << 20;
 pub(super) const RECORDS_MAX: u64 = 1 << 20;
+/// Every file has two chain hashes, which do not compress.
+pub(super) const BYTES_MIN: u64 = (MAGIC.len() + sealed::OVERHEAD_BYTES + 64) as u64;
 
 /// A file, as its name describes it. Files sort by their first record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -18,7 +18,9 @@ mod verification;
 
 pub use abandoned::Abandoned;
 pub use listing::CONTINUOUS_FILES_MAX;
+pub use objects::ObjectVersion;
 pub use verification::LocalCopy;
+pub(crate) use verification::temporary_directory;
 
 use crate::entry::Entry;
 use bytes::Bytes;

@@ -5,7 +5,28 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use object_store::{ObjectMeta, ObjectStoreExt};
 
+/// What changes when an object is written again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ObjectVersion {
+    /// Its size.
+    pub bytes: u64,
+    modified_us: i64,
+    e_tag: Option<String>,
+}
+
 impl Store {
+    /// `None` if there is no such object.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub async fn object_version(&self, name: &str) -> Result<Option<ObjectVersion>, StoreError> {
+        Ok(self.describe(name).await?.map(|found| ObjectVersion {
+            bytes: found.size,
+            modified_us: found.last_modified.timestamp_micros(),
+            e_tag: found.e_tag,
+        }))
+    }
+
     /// Names and sizes of the objects directly in a folder; in the set's own folder if `folder` is `None`.
     ///
     /// # Errors

@@ -82,10 +82,10 @@ impl Store {
     pub async fn restorable(&self, set: &BackupSet) -> Result<Restorable, StoreError> {
         let restorable = set.restorable();
         let Some(entry) = set.entries.first() else { return Ok(restorable) };
-        // The files are named FIRST-LAST-EPOCH.records.
-        let copies = self.list_folder(Some(&format!("audit/{}", entry.cluster))).await?;
-        let ending = format!("-{}.records", restorable.epoch);
-        let lasts = copies.iter().filter_map(|(name, _)| name.strip_suffix(&ending)?.split_once('-')?.1.parse::<u64>().ok());
+        let cluster = storage_crypto::hex::decode(&entry.cluster).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
+        let Some(cluster) = cluster else { return Ok(restorable) };
+        let (copies, epoch) = (self.audit_files(&cluster).await?, restorable.epoch);
+        let lasts = copies.iter().filter(|file| file.epoch == epoch).map(|file| file.last);
         Ok(restorable.knowing(lasts.max().unwrap_or(0)))
     }
 
@@ -104,7 +104,7 @@ impl Store {
     }
 }
 
-pub(super) fn temporary_directory() -> Result<tempfile::TempDir, StoreError> {
+pub(crate) fn temporary_directory() -> Result<tempfile::TempDir, StoreError> {
     tempfile::tempdir().map_err(|cause| StoreError::Disk {
         doing: "create a directory in",
         path: tempfile::env::temp_dir(),

@@ -11,10 +11,7 @@ pub(crate) use storage_backup::audit::{CopyFile, copy_key};
 
 /// The files of one cluster, sorted, without those of an abandoned history.
 pub(crate) async fn list(store: &Store, cluster: &ClusterId) -> Result<Vec<CopyFile>, StoreError> {
-    let mut files = list_of(store, cluster, None).await?;
-    let abandoned = store.abandoned().await?;
-    files.retain(|file| !abandoned.contains(&file.path(cluster)));
-    Ok(files)
+    store.audit_files(cluster).await
 }
 
 /// The same for the branch of a node.

@@ -6,10 +6,12 @@
 //! After a promotion, the old nodes add theirs ([`branch`]).
 
 mod branch;
+mod check;
 mod coverage;
 mod file;
 mod reattach;
 mod recent;
+mod scrub;
 mod unrestored;
 mod upload;
 
@@ -17,6 +19,7 @@ pub(crate) use branch::write_branch;
 pub use branch::{BRANCH_HEAD, BranchReader};
 pub(crate) use coverage::oldest_copied;
 pub(crate) use file::{CopyFile, copy_key, list, read};
+pub use scrub::keep_scrubbing;
 pub use unrestored::UnrestoredSearch;
 pub use upload::keep_copying;
 
@@ -34,6 +37,8 @@ pub(super) struct Backup {
     uploaded: tokio::sync::Mutex<Option<recent::RecentFiles>>,
     /// The files in all locations that records can be read from.
     readable: Mutex<Option<Listing<(Store, CopyFile)>>>,
+    pass: tokio::sync::Mutex<Option<check::Pass>>,
+    scrub_error: Mutex<Option<String>>,
     status: Mutex<BackupStatus>,
 }
 

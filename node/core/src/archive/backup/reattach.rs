@@ -3,6 +3,7 @@
 use super::file::{CopyFile, list_of};
 use super::{Listing, RESTORED_FROM};
 use crate::archive::Archive;
+use node_domain::areas::archive::ArchivedSegment;
 use proto_record::chain::Link;
 use std::path::Path;
 use std::time::Duration;
@@ -25,6 +26,19 @@ impl Archive {
             *self.backup.readable.lock() = None;
         }
         read
+    }
+
+    /// The records of an archived segment, and perhaps earlier ones. `None` unless the backup has all of them.
+    pub(in crate::archive) async fn copy_of(&self, segment: ArchivedSegment) -> Option<Block> {
+        for _ in 0..2 {
+            let read = self.read_backwards(segment.first.0, segment.last.0 + 1, segment.chain).await;
+            if let Some(block) = read.ok().flatten().filter(|block| block.first_seq <= segment.first.0) {
+                return Some(block);
+            }
+            // The listing may be out of date.
+            self.backup.readable.lock().take()?;
+        }
+        None
     }
 
     /// The journal got its older records from elsewhere.

@@ -69,6 +69,10 @@ impl AuditBackup for Archive {
         Box::pin(async move { paths_after(store, &cluster, epoch, revision).await })
     }
 
+    fn check(&self, newest: u64) -> BoxFuture<'_, Option<String>> {
+        Box::pin(self.check_copies(newest))
+    }
+
     fn copy_new(&self, through: u64) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             while self.has_backup() && self.upload(through).await? {}
@@ -149,7 +153,7 @@ impl Archive {
 }
 
 /// As [`read_block`], but a record longer or shorter while the file would replace an abandoned one. `None` if that takes more records.
-fn read_with_free_name(
+pub(super) fn read_with_free_name(
     journal: &Journal,
     mut first: u64,
     mut new: Range<u64>,

@@ -4,7 +4,6 @@ use crate::areas::AreaEvent;
 use crate::areas::archive::{ArchiveCommand, ArchiveEvent, ArchiveUpkeep, ArchivedSegment};
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
-use crate::limits;
 use crate::operation::ARCHIVE_LEVEL;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -29,12 +28,6 @@ impl State {
         self.check_feature(ARCHIVE_LEVEL, "an archive of the journal")?;
         let (archive, ArchivedSegment { first, last, .. }) = (&self.areas().archive, *segment);
         let newest = archive.newest();
-        if archive.count() >= limits::ARCHIVED_SEGMENTS_MAX {
-            return Err(Rejection::Limit(format!(
-                "the audit log archive has reached its limit of {} segments",
-                limits::ARCHIVED_SEGMENTS_MAX
-            )));
-        }
         if last <= newest || last < first || last > self.revision() {
             let why = format!("records {} to {} are not next: the archive ends at record {}", first.0, last.0, newest.0);
             return Err(Rejection::invalid(why));

@@ -77,3 +77,13 @@ fn a_record_is_found_where_segments_overlap_and_not_where_a_timeline_left_a_gap(
     let oldest = |held| archive.oldest_before(Revision(held)).0;
     assert_eq!([0, 1, 15, 21, 30, 45, 51, 60].map(oldest), [0, 1, 1, 1, 30, 41, 41, 60]);
 }
+
+#[test]
+fn the_start_of_a_period_is_found_without_reading_a_segment() {
+    let mut archive = Archive::default();
+    for (first, last) in [(1, 10), (11, 20), (18, 30)] {
+        archive.take(ArchivedSegment { stamp: Stamp(last * 100), ..segment(first, last) });
+    }
+    assert_eq!([0, 1_000, 1_001, 3_000, 3_001].map(|us| archive.last_before(Stamp(us)).0), [0, 0, 10, 20, 30]);
+    assert_eq!(archive.after(Revision(10)).map(|segment| segment.last.0).collect::<Vec<_>>(), [20, 30]);
+}

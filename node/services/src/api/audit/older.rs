@@ -14,7 +14,7 @@ pub(super) struct Reading {
 
 impl Reading {
     pub(super) fn new(door: Arc<ServiceContext>) -> Reading {
-        let archive = Reader::new(door.archive.clone());
+        let archive = Reader::strict(door.archive.clone());
         Reading { door, archive }
     }
 
@@ -39,7 +39,7 @@ impl Reading {
 pub fn unreached(why: &Unreached) -> Refused {
     tracing::warn!(%why, "archived audit records could not be read");
     match why {
-        Unreached::Missing(_) | Unreached::Changed { .. } => Refused::data_loss(why.to_string()),
+        Unreached::Missing(_) | Unreached::Changed { .. } | Unreached::Journal(_) => Refused::data_loss(why.to_string()),
         Unreached::Away { .. } | Unreached::Backup(_) => Refused::Later(why.to_string()),
         Unreached::NoBackup => Refused::failed_precondition(why.to_string()),
         Unreached::Busy => Refused::resource_exhausted(why.to_string()),

@@ -5,13 +5,15 @@ use std::time::{Duration, Instant};
 use futures::StreamExt;
 use proto_client::{Client, v1};
 use proto_record::chain::{self, Link};
-use storage_crypto::hex;
+use storage_backup::audit::AuditScope;
+use storage_crypto::{Key, hex};
 
 use super::{
     report::Report,
     scratch::{AuditHistory, Restored},
 };
 use crate::{
+    commands::snapshot::{readable, refused},
     exit::{Doing, Failure},
     settings::Session,
 };
@@ -20,6 +22,20 @@ const STEP: &str = "the audit log from before the restore is reattached, and its
 /// How long the node may go without reattaching a record.
 const STALLED: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(250);
+
+/// Gives the verdict of `snapshot verify` on the records that are not archived. Returns whether it found no problem.
+pub(super) async fn verify(from: &str, identity_key: &Key, restored: &Restored, report: &mut Report) -> Result<bool, Failure> {
+    let scope = AuditScope::up_to(&restored.cluster, restored.revision, &restored.chain, Some(identity_key));
+    let (Some(history), Some(scope)) = (&restored.audit, scope) else { return Ok(true) };
+    let first = if history.complete { history.first } else { history.first - 1 };
+    let verdict = readable(from)?.verify_audit(AuditScope { first, ..scope }).await.map_err(refused)?;
+    let Some(problem) = verdict.and_then(|verdict| verdict.problem) else { return Ok(true) };
+    report.fail(STEP, &problem);
+    if let Some(restorable) = &mut report.restorable {
+        restorable.problem.get_or_insert(problem);
+    }
+    Ok(false)
+}
 
 /// `client` is that of the restored node.
 pub(super) async fn check(session: &Session, client: &Client, restored: &Restored, report: &mut Report) -> Result<(), Failure> {

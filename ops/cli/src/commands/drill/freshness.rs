@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use proto_client::v1;
 
-use super::report::Report;
+use super::{report::Report, scratch::Restored};
 use crate::{
     exit::{Doing, Failure},
     output::time,
@@ -12,14 +12,15 @@ use crate::{
 };
 
 pub(super) const STEP: &str = "the backup is up to date";
+const SAME_HISTORY: &str = "the restored record has the same chain hash in the running cluster";
 
 /// Asks the running cluster what it has saved. That precedes the restore, so that the cluster's own location has at least as much.
-pub(super) async fn ask_cluster(session: &Session) -> Result<v1::ListSnapshotsResponse, Failure> {
+pub(super) async fn ask_cluster(session: &Session, chain_at: u64) -> Result<v1::ListSnapshotsResponse, Failure> {
     session
         .client()
         .await?
         .snapshots()
-        .list(v1::ListSnapshotsRequest {})
+        .list(v1::ListSnapshotsRequest { chain_at })
         .await
         .doing(|| "ask the cluster for its newest snapshot".to_owned())
 }
@@ -71,4 +72,18 @@ pub(super) fn check(
             .warn(&format!("this copy ends at record {revision}, while the cluster's backup location reaches record {saved}"));
     }
     report.checked(STEP, stale.is_none(), stale.map(|why| format!("it is stale: {why}")).unwrap_or_default());
+}
+
+/// Record numbers repeat after machines were reverted or cloned, so only the chain hash shows whose backup this is.
+pub(super) async fn check_history(session: &Session, restored: &Restored, report: &mut Report) -> Result<(), Failure> {
+    let (record, cluster) = (restored.revision, ask_cluster(session, restored.revision).await?);
+    if cluster.chain == restored.chain {
+        report.checked(SAME_HISTORY, true, "");
+    } else if !cluster.chain.is_empty() || (cluster.epoch > 0 && cluster.revision < record) {
+        let why = format!("the backup ends at a record {record} that the cluster does not have: it belongs to another history");
+        report.fail(SAME_HISTORY, &why);
+    } else {
+        session.out.warn(&format!("the chain hash was not compared: the node lacks record {record}, or runs an earlier release"));
+    }
+    Ok(())
 }

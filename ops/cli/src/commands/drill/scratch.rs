@@ -10,7 +10,7 @@ use std::{
 
 use proto_client::{Client, ClientConfig, Token, v1};
 use serde::Deserialize;
-use storage_crypto::{OsEntropy, Ring, SealFile, SealKey, Signer};
+use storage_crypto::{Key, OsEntropy, Ring, SealFile, SealKey, Signer};
 use zeroize::Zeroizing;
 
 use crate::{
@@ -83,6 +83,10 @@ impl Scratch {
 
     fn home(&self, number: u64) -> PathBuf {
         self.kit().join(format!("node{}", FIRST_ID + number))
+    }
+
+    pub(super) fn identity_key(&self) -> &Key {
+        self.ring.identity()
     }
 
     pub(super) fn signer(&self) -> Result<Signer, Failure> {

@@ -6,7 +6,8 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use storage_backup::{BackupSet, Contents, Entry, SnapshotHeader, Store, check_entry, check_file};
+use storage_backup::audit::AuditVerdict;
+use storage_backup::{BackupSet, Contents, Entry, Restorable, SnapshotHeader, Store, check_entry, check_file};
 use storage_crypto::{PublicKey, hex};
 
 use super::{keys::SnapshotKeys, readable, refused, restorable};
@@ -15,6 +16,8 @@ use crate::{
     output::{table, time},
     settings::Session,
 };
+
+const REPAIR_AUDIT: &str = "copy the folder audit/ again; in backup.to itself, a running cluster replaces lost audit files";
 
 pub(super) fn inspect(session: &Session, file: &Path) -> Result<(), Failure> {
     let bar = session.out.progress(std::fs::metadata(file).map_or(0, |about| about.len()), "checking");
@@ -109,12 +112,19 @@ pub(super) async fn verify(
         }
     }
     found.reverse();
-    let restorable = restorable::of_set(&store, &set, epoch).await?;
+    let mut restorable = restorable::of_set(&store, &set, epoch).await?;
+    let audit = restorable::audit_log(&store, &set, epoch, keys.map(SnapshotKeys::identity)).await?;
+    let only_audit_fails = restorable.problem.is_none();
+    restorable.problem = restorable.problem.or(audit.as_ref().and_then(|audit| audit.problem.clone()));
     bar.finish_and_clear();
     let signers: std::collections::BTreeSet<&str> = set.entries.iter().map(|entry| entry.signer.as_str()).collect();
     let mut document = document(&set, &found, signer.is_some(), keys.is_some());
     document["restorable"] = json!(restorable);
-    session.out.show(&document, |out| people(out, &set, &found).and_then(|()| writeln!(out, "{restorable}")))?;
+    document["audit"] = json!(audit);
+    session.out.show(&document, |out| people(out, &set, &found, audit.as_ref()).and_then(|()| writeln!(out, "{restorable}")))?;
+    if audit.is_none() && restorable.revision > 0 {
+        session.out.note("this location has no audit backup, so a cluster restored from it has no earlier audit records");
+    }
     if keys.is_none() {
         session.out.note("whether your seal decrypts these files was not checked: add --seal-file");
     }
@@ -132,15 +142,19 @@ pub(super) async fn verify(
     if faults == 0 && restorable.problem.is_none() {
         return Ok(());
     }
-    let why = if faults > 0 {
+    let next =
+        if faults == 0 && only_audit_fails { REPAIR_AUDIT } else { "create a new full snapshot with holdfast snapshot save" };
+    Err(Failure::new(Exit::Integrity, format!("{place} is incomplete or damaged"), cause(faults, &set, &restorable)).next(next))
+}
+
+fn cause(faults: usize, set: &BackupSet, restorable: &Restorable) -> String {
+    if faults > 0 {
         format!("{faults} of its files cannot be used")
     } else if set.fulls().next().is_none() {
         "it holds no full snapshot".to_owned()
     } else {
         restorable.to_string()
-    };
-    Err(Failure::new(Exit::Integrity, format!("{place} is incomplete or damaged"), why)
-        .next("create a new full snapshot with holdfast snapshot save"))
+    }
 }
 
 /// Several clusters may save to one place. Says how many files are not of this one.
@@ -184,7 +198,7 @@ fn document(set: &BackupSet, found: &[Found<'_>], compared: bool, opened: bool) 
     })
 }
 
-fn people(out: &mut dyn Write, set: &BackupSet, found: &[Found<'_>]) -> io::Result<()> {
+fn people(out: &mut dyn Write, set: &BackupSet, found: &[Found<'_>], audit: Option<&AuditVerdict>) -> io::Result<()> {
     for found in found {
         match &found.fault {
             None => writeln!(out, "ok     {}", found.entry.path())?,
@@ -196,6 +210,9 @@ fn people(out: &mut dyn Write, set: &BackupSet, found: &[Found<'_>]) -> io::Resu
     }
     for orphan in set.orphans() {
         writeln!(out, "wrong  {}: the snapshot that it builds on is missing", orphan.file)?;
+    }
+    if let Some(audit) = audit {
+        writeln!(out, "{}  {audit}", if audit.problem.is_some() { "wrong" } else { "ok   " })?;
     }
     set.strays.iter().try_for_each(|stray| writeln!(out, "stray  {stray}: it has no manifest entry"))
 }

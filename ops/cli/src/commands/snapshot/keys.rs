@@ -18,6 +18,10 @@ impl SnapshotKeys {
         hex::encode(&self.cluster)
     }
 
+    pub(super) fn identity(&self) -> &Key {
+        self.ring.identity()
+    }
+
     pub(super) fn key(&self, version: u32) -> Option<Key> {
         self.ring.snapshot_key(version, &self.cluster)
     }

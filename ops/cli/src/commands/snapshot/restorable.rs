@@ -1,7 +1,9 @@
 //! What a location restores, as the commands find and print it.
 
 use proto_client::v1;
-use storage_backup::{BackupSet, Restorable, Store};
+use storage_backup::audit::{AuditScope, AuditVerdict};
+use storage_backup::{BackupSet, Restorable, Store, Wanted};
+use storage_crypto::Key;
 
 use super::refused;
 use crate::exit::Failure;
@@ -38,4 +40,23 @@ pub(super) async fn of_set(store: &Store, set: &BackupSet, epoch: Option<u32>) -
         });
     }
     Ok(found.into_iter().min_by_key(|found| (found.problem.is_none(), found.stamp_us)).unwrap_or_else(|| set.restorable()))
+}
+
+/// Verifies the audit log that leads to the newest restorable record. Of several clusters, the one that is worst off is reported.
+pub(super) async fn audit_log(
+    store: &Store,
+    set: &BackupSet,
+    epoch: Option<u32>,
+    identity_key: Option<&Key>,
+) -> Result<Option<AuditVerdict>, Failure> {
+    let mut found = Vec::new();
+    for cluster in clusters(set) {
+        let Ok(plan) = followed(store, set, cluster, epoch).await?.and_then(|set| set.usable_plan(Wanted::Newest)) else {
+            continue;
+        };
+        if let Some(scope) = AuditScope::up_to(cluster, plan.last().revision, &plan.last().chain, identity_key) {
+            found.extend(store.verify_audit(scope).await.map_err(refused)?);
+        }
+    }
+    Ok(found.into_iter().min_by_key(|found| found.problem.is_none()))
 }

@@ -1,0 +1,133 @@
+//! Follows the hash chain of the audit backup backwards, one file at a time. Health, `snapshot verify` and drills all judge by it.
+
+use super::file::{BYTES_MAX, BYTES_MIN, CopyFile, RECORDS_MAX, copy_key};
+use crate::store::{ObjectVersion, Store, StoreError};
+use std::collections::BTreeMap;
+use storage::journal::Block;
+use storage_crypto::Key;
+
+/// A record, and the chain hash after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Position {
+    /// The record; 0 is before the first.
+    pub record: u64,
+    /// The hash. It means nothing to a verifier without a key.
+    pub chain: [u8; 32],
+}
+
+/// Why the audit backup does not have a record.
+#[derive(Debug, thiserror::Error)]
+pub enum AuditFault {
+    /// No file has it.
+    #[error("the audit backup lacks record {record}{}", .why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
+    Gap {
+        /// The newest record that is lacking.
+        record: u64,
+        /// What is wrong with a file that should have it.
+        why: Option<String>,
+        /// The listed files that are missing or damaged. Those of another history are not among them.
+        lost: Vec<CopyFile>,
+    },
+    /// The store refused.
+    #[error("the audit backup cannot be read: {0}")]
+    Store(#[from] StoreError),
+}
+
+/// Verifies the files of one cluster. It reads a file again only if its size, time or ETag has changed.
+pub struct ChainVerifier {
+    cluster: [u8; 16],
+    key: Option<Key>,
+    verified: BTreeMap<CopyFile, Verified>,
+}
+
+struct Verified {
+    version: ObjectVersion,
+    before: Position,
+    after: Position,
+}
+
+enum Outcome {
+    Intact(Position),
+    Missing,
+    Damaged(String),
+    OtherHistory,
+}
+
+impl ChainVerifier {
+    /// Without the cluster's identity key, it judges by names and sizes.
+    #[must_use]
+    pub fn new(cluster: [u8; 16], identity_key: Option<&Key>) -> ChainVerifier {
+        ChainVerifier { cluster, key: identity_key.map(|key| copy_key(key, &cluster)), verified: BTreeMap::new() }
+    }
+
+    /// Those of the sorted `files` that should have a record. The one that reaches back furthest comes first.
+    #[must_use]
+    pub fn candidates(files: &[CopyFile], record: u64) -> Vec<CopyFile> {
+        let start = files.partition_point(|file| file.first.saturating_add(RECORDS_MAX) <= record);
+        files[start..].iter().take_while(|file| file.first <= record).filter(|file| file.last >= record).copied().collect()
+    }
+
+    /// Finds a file among the `candidates` whose records lead to `to`, and returns the position before it.
+    ///
+    /// # Errors
+    /// When there is none, or the store refuses.
+    pub async fn step_back(&mut self, store: &Store, candidates: &[CopyFile], to: Position) -> Result<Position, AuditFault> {
+        let (mut why, mut lost) = (None, Vec::new());
+        for &file in candidates {
+            let path = file.path(&self.cluster);
+            why = Some(match self.verify(store, file, to).await? {
+                Outcome::Intact(before) => return Ok(before),
+                Outcome::Missing => format!("{path} is missing"),
+                Outcome::Damaged(how) => format!("{path} was changed or damaged: {how}"),
+                Outcome::OtherHistory => {
+                    why.get_or_insert_with(|| format!("{path} belongs to another history, because its chain hash differs"));
+                    continue;
+                }
+            });
+            lost.push(file);
+        }
+        Err(AuditFault::Gap { record: to.record, why, lost })
+    }
+
+    /// Forgets the files that are not among the sorted `files`.
+    pub fn retain(&mut self, files: &[CopyFile]) {
+        self.verified.retain(|file, _| files.binary_search(file).is_ok());
+    }
+
+    async fn verify(&mut self, store: &Store, file: CopyFile, to: Position) -> Result<Outcome, StoreError> {
+        let path = file.path(&self.cluster);
+        let bad_size =
+            |bytes: u64| (!(BYTES_MIN..=BYTES_MAX).contains(&bytes)).then(|| Outcome::Damaged(format!("it has {bytes} bytes")));
+        let Some(key) = self.key.as_ref().map(Key::duplicate) else {
+            return Ok(bad_size(file.bytes).unwrap_or(Outcome::Intact(Position { record: file.first - 1, ..to })));
+        };
+        let Some(version) = store.object_version(&path).await? else { return Ok(Outcome::Missing) };
+        let known = self.verified.get(&file).filter(|known| known.version == version && known.after == to);
+        if let Some(outcome) = bad_size(version.bytes).or(known.map(|known| Outcome::Intact(known.before))) {
+            return Ok(outcome);
+        }
+        let contents = match store.read_object(&path).await {
+            Ok(contents) => contents,
+            // It may just have been merged.
+            Err(error) => return store.object_version(&path).await?.map_or(Ok(Outcome::Missing), |_| Err(error)),
+        };
+        let outcome = tokio::task::spawn_blocking(move || follow(file, &key, &contents, to)).await;
+        let outcome = outcome.map_err(|error| StoreError::Disk { doing: "check", path: path.into(), cause: error.into() })?;
+        if let Outcome::Intact(before) = outcome {
+            self.verified.insert(file, Verified { version, before, after: to });
+        }
+        Ok(outcome)
+    }
+}
+
+fn follow(file: CopyFile, key: &Key, contents: &[u8], to: Position) -> Outcome {
+    let Block { mut leaves, chain_before, .. } = match file.decrypt(key, contents) {
+        Ok(block) => block,
+        Err(how) => return Outcome::Damaged(how),
+    };
+    leaves.truncate((to.record + 1 - file.first) as usize);
+    if Block::following(file.first, chain_before, leaves).chain_after != to.chain {
+        return Outcome::OtherHistory;
+    }
+    Outcome::Intact(Position { record: file.first - 1, chain: chain_before })
+}
