@@ -57,6 +57,8 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("group put", &["issuer", "mount"], &["alias"], "without --alias"),
     needs("group put", &["alias"], &["issuer", "mount"], "without --issuer or --mount"),
     needs("import", &["env"], &["!all"], "with --all, because the file names its environments"),
+    needs("audit access", &["full-replay"], &["at", "since", "until"], "without --at, --since or --until"),
+    needs("audit inventory", &["full-replay"], &["at", "since", "until"], "without --at, --since or --until"),
     needs("issuer put", &["glob"], &["bound-claim"], "without --bound-claim"),
     needs("login", &["secret-id-file"], &["machine"], "without --machine"),
     needs("login", &["jwt-file"], &["issuer"], "without --issuer"),

@@ -1,8 +1,9 @@
 //! Metrics of the access inventory.
 
-use node_services::counted::{Metric, counter};
+use node_services::counted::{Metric, counter, gauge};
 
 pub(super) const METRICS: &[Metric] = &[
+    gauge("holdfast_access_baseline_seq", "", "The last audit record in the newest access baseline of this node"),
     counter(
         "holdfast_access_replayed_records_total",
         "",

@@ -2,15 +2,18 @@
 //!
 //! `holders` lists every identity as the token that it has or would get. `reach` puts that token to the evaluator that decides real
 //! requests, so no rule of authorization is repeated here. For the past, `selection` picks the records that change access, `replay` folds
-//! them into an empty state, and `timeline` notes when each entry began and ended. Posture and approvals use `holders` and `rules`.
+//! them into a `baseline`, and `timeline` notes when each entry began and ended. Posture and approvals use `holders` and `rules`.
 //! For the report of an edit, `changes` compares the holders of two states.
 
+mod baseline;
+mod baseline_task;
 pub(crate) mod changes;
 pub(crate) mod holders;
 mod metrics;
 mod permissions;
 mod query;
 mod reach;
+mod records;
 mod remaining;
 mod replay;
 mod routes;
@@ -19,22 +22,26 @@ mod selection;
 mod service;
 mod timeline;
 
-use crate::feature::{Feature, FeatureContext};
+use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_services::counted::Metric;
 use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::access_inventory_server::AccessInventoryServer;
 use service::AccessService;
 
-pub(crate) struct AccessInventory(AccessService);
+pub(crate) struct AccessInventory(AccessService, FeatureContext);
 
 impl Feature for AccessInventory {
     fn new(context: &FeatureContext) -> AccessInventory {
-        AccessInventory(AccessService::new(context.services.clone()))
+        AccessInventory(AccessService::new(context.services.clone()), context.clone())
     }
 
     fn metrics() -> &'static [Metric] {
         metrics::METRICS
+    }
+
+    fn tasks(&self) -> Vec<BackgroundTask> {
+        vec![Box::pin(baseline_task::run(self.1.clone()))]
     }
 
     fn grpc_routes(&self, routes: Routes) -> Routes {

@@ -20,6 +20,7 @@ pub(super) struct Query {
     pub(super) target: Option<Target>,
     pub(super) when: When,
     pub(super) limit: usize,
+    pub(super) is_full_replay: bool,
     kinds: Vec<String>,
     name: String,
     /// The logins of the person whom `name` means, and their entity.
@@ -59,6 +60,9 @@ impl Query {
             (0, ..) => return Err(Rejection::invalid("the period ends before it starts")),
             _ => return Err(Rejection::invalid("give either a time or a period, not both")),
         };
+        if asked.full_replay && when == When::Now {
+            return Err(Rejection::invalid("a full replay needs a past time or a period"));
+        }
         if !asked.kinds.iter().all(|kind| KINDS.contains(&kind.as_str())) {
             return Err(Rejection::invalid(format!("a kind must be one of {}", KINDS.join(", "))));
         }
@@ -69,6 +73,7 @@ impl Query {
             target: Target::parse(asked)?,
             when,
             limit,
+            is_full_replay: asked.full_replay,
             kinds,
             name: asked.name.clone(),
             logins: Logins::new(),

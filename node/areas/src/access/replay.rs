@@ -39,7 +39,7 @@ pub(super) struct Replay {
 }
 
 impl Replay {
-    /// `start` is an empty state, or the present one for a question that needs no records.
+    /// `start` is a past state, or the present one for a question that needs no records.
     pub(super) fn new(query: Query, span: RangeInclusive<Stamp>, start: State, present: &State) -> Replay {
         let secret = query.target.as_ref().and_then(|target| target.secret(present)).map(|secret| secret.id);
         let (timeline, gaps, notes) = Default::default();
@@ -47,7 +47,7 @@ impl Replay {
     }
 
     /// Folds the next selected record, unless it is too late. No request ever saw half a decision, so none is evaluated here.
-    pub(super) fn fold(&mut self, leaf: &Leaf<'_>, mut event: Event) {
+    pub(super) fn fold(&mut self, leaf: &Leaf<'_>, event: Event) {
         let (stamp, decision) = (Stamp(leaf.stamp_us), Some((leaf.request, leaf.stamp_us.wrapping_sub(leaf.seq))));
         if !is_replayed(&event) || (decision != self.decision && stamp > *self.span.end()) {
             return;
@@ -56,13 +56,8 @@ impl Replay {
             self.evaluate_until(Stamp(stamp.0.saturating_sub(1)));
         }
         self.mark_stale(leaf, &event);
-        adapt(&mut event);
-        let actor = PrincipalName::parse(leaf.actor).ok();
-        if let Err(misfit) = self.state.replay(&event, Revision(leaf.seq), stamp, actor.as_ref()) {
-            self.add_gap(
-                "replay",
-                format!("record {} could not be replayed, because {}; later entries may be wrong", leaf.seq, misfit.what),
-            );
+        if let Some(misfit) = apply(&mut self.state, leaf, event) {
+            self.add_gap("replay", misfit);
         }
     }
 
@@ -162,14 +157,22 @@ impl Replay {
         self.add_gap("groups", text);
     }
 
-    fn add_gap(&mut self, kind: &'static str, text: String) {
+    pub(super) fn add_gap(&mut self, kind: &'static str, text: String) {
         let from_ms = self.state.stamp().as_ms();
         self.gaps.entry(kind).or_insert(v1::CoverageGap { kind: kind.to_owned(), from_ms, text, ..Default::default() });
     }
 }
 
+/// Folds a record into a replayed state. Returns why it does not fit.
+pub(super) fn apply(state: &mut State, leaf: &Leaf<'_>, mut event: Event) -> Option<String> {
+    adapt(&mut event);
+    let actor = PrincipalName::parse(leaf.actor).ok();
+    let misfit = state.replay(&event, Revision(leaf.seq), Stamp(leaf.stamp_us), actor.as_ref()).err()?;
+    Some(format!("record {} could not be replayed, because {}; later entries may be wrong", leaf.seq, misfit.what))
+}
+
 /// Some selected operations also have records that build on promotions, authorities and rotations, which are not replayed.
-fn is_replayed(event: &Event) -> bool {
+pub(super) fn is_replayed(event: &Event) -> bool {
     match event {
         Event::Guard(_) | Event::Area(AreaEvent::Pki(_)) => false,
         Event::Rotation(_) => matches!(event.operation(), Operation::ConnectionPut | Operation::ConnectionDelete),

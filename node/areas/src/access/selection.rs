@@ -18,20 +18,26 @@ const AUTH_MOUNTS: &str = "logins/";
 pub(super) struct Selection(pub(super) Vec<Wanted>);
 
 impl Selection {
-    pub(super) fn new(index: &JournalIndex, present: &State, target: Option<&Target>) -> Result<Selection, JournalError> {
+    /// `secrets` are those of the path in question.
+    pub(super) fn new(secrets: &BTreeSet<u64>) -> Selection {
+        let of_path = secrets.iter().map(|id| Wanted { secret: Some(*id), ..Wanted::default() });
+        Selection::with_changes_of(of_path.chain([settings(AUTH_MOUNTS), settings(MOUNTS)]))
+    }
+
+    /// What any later question may need.
+    pub(super) fn of_baseline() -> Selection {
+        Selection::with_changes_of(std::iter::once(Wanted::default()))
+    }
+
+    fn with_changes_of(secrets: impl Iterator<Item = Wanted>) -> Selection {
         let of = |operation: &Operation, wanted: &Wanted| Wanted { operation: Some(*operation as u16), ..wanted.clone() };
         let of_access = Operation::ALL.iter().filter(|operation| operation.is_replayed_for_access());
-        let of_secrets = || Operation::ALL.iter().filter(|operation| operation.effect() == Effect::SecretChange);
         let mut all: Vec<Wanted> = of_access.map(|operation| of(operation, &Wanted::default())).collect();
-        all.extend(of_secrets().map(|operation| of(operation, &settings(AUTH_MOUNTS))));
-        if let Some(target) = target {
-            let secrets =
-                secrets_at(index, present, target)?.into_iter().map(|id| Wanted { secret: Some(id), ..Wanted::default() });
-            for wanted in secrets.chain([settings(MOUNTS)]) {
-                all.extend(of_secrets().map(|operation| of(operation, &wanted)));
-            }
+        for wanted in secrets {
+            let changes = Operation::ALL.iter().filter(|operation| operation.effect() == Effect::SecretChange);
+            all.extend(changes.map(|operation| of(operation, &wanted)));
         }
-        Ok(Selection(all))
+        Selection(all)
     }
 
     pub(super) fn contains(&self, leaf: &Leaf<'_>) -> bool {
@@ -39,12 +45,23 @@ impl Selection {
     }
 }
 
+/// Whether every replay needs the secret at this path.
+pub(super) fn is_setting(environment: &str, path: &str) -> bool {
+    environment == HOME && (path.starts_with(MOUNTS) || path.starts_with(AUTH_MOUNTS))
+}
+
 fn settings(folder: &str) -> Wanted {
     Wanted { environment: Some(HOME.to_owned()), subject: Some(Subject::Begins(folder.to_owned())), ..Wanted::default() }
 }
 
 /// The secret that has the path now, those that were moved away from it, and those of a deleted environment, which were destroyed there.
-fn secrets_at(index: &JournalIndex, present: &State, target: &Target) -> Result<BTreeSet<u64>, JournalError> {
+/// Records before `from` are not searched.
+pub(super) fn secrets_at(
+    index: &JournalIndex,
+    present: &State,
+    target: &Target,
+    from: u64,
+) -> Result<BTreeSet<u64>, JournalError> {
     let left = present.environment(&target.environment).ok().and_then(|home| home.left.get(&target.path));
     let mut ids: BTreeSet<u64> =
         target.secret(present).map(|secret| secret.id.0).into_iter().chain(left.map(|left| left.secret.0)).collect();
@@ -55,7 +72,7 @@ fn secrets_at(index: &JournalIndex, present: &State, target: &Target) -> Result<
             subject: Some(Subject::Is(target.path.to_string())),
             ..Wanted::default()
         };
-        index.count(&wanted, 0, |deed, _| ids.extend(Some(deed.secret).filter(|id| *id > 0)))?;
+        index.count(&wanted, from, |deed, _| ids.extend(Some(deed.secret).filter(|id| *id > 0)))?;
     }
     Ok(ids)
 }

@@ -1,27 +1,26 @@
 //! The gRPC service `AccessInventory`: reads the records for a replay, and streams progress and entries.
 
+use super::baseline::{ALL_ANSWERS, PastState};
 use super::query::{Query, When};
+use super::records::{self, SelectedRecords};
 use super::replay::Replay;
-use super::selection::Selection;
+use super::selection::{Selection, is_setting, secrets_at};
 use bytes::Bytes;
 use futures::SinkExt;
 use futures::channel::mpsc;
-use node_core::archive::Reader;
+use node_core::archive::Baseline;
 use node_core::status::Refused;
-use node_domain::ids::{Revision, Stamp};
+use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
 use node_services::api::audit::coverage::{self, Reach};
-use node_services::api::audit::{check_answer_allowed, offloaded, unreached};
+use node_services::api::audit::{check_answer_allowed, offloaded};
 use node_services::api::people;
 use node_services::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use proto::v1;
-use proto_record::codec::{self, Kind};
-use proto_record::leaf::Leaf;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::journal_index::Search;
 use tokio::sync::Semaphore;
 
 /// Answers that a node computes at once, of the present and of the past each. Others wait. Each takes a core.
@@ -30,8 +29,6 @@ const RUNNING_MAX: usize = 2;
 const QUEUE_MAX: usize = 16;
 /// A client that reads nothing for this long loses its turn.
 const STALL_MAX: Duration = Duration::from_secs(60);
-/// Selected records between two reports of progress.
-const PAGE_RECORDS: usize = 512;
 /// How far the records of one decision can reach beyond the time in question: they are one microsecond apart.
 const DECISION_MS: u64 = 100;
 
@@ -88,7 +85,17 @@ impl AccessService {
         }
         let turns = if query.when == When::Now { self.of_present.clone() } else { self.of_past.clone() };
         let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-        let mut answer = Answer { services: self.services.clone(), caller, done, query, span, duplicates, unresolved, sender };
+        let mut answer = Answer {
+            services: self.services.clone(),
+            caller,
+            done,
+            query,
+            span,
+            duplicates,
+            unresolved,
+            baseline_seq: 0,
+            sender,
+        };
         tokio::spawn(async move {
             let _held = (open, turns.acquire_owned().await);
             if let Err(refused) = answer.run().await {
@@ -110,6 +117,8 @@ struct Answer {
     duplicates: Vec<v1::CoverageGap>,
     /// Why the name is not a person's. It may still be that of a group, or of something that is gone.
     unresolved: Option<Rejection>,
+    /// The last record of the baseline that was used.
+    baseline_seq: u64,
     sender: mpsc::Sender<Reply<v1::ListAccessResponse>>,
 }
 
@@ -150,44 +159,53 @@ impl Answer {
     }
 
     async fn replay(&mut self) -> Reply<Replay> {
-        let (index, view, target) = (self.services.index.clone(), self.done.view.clone(), self.query.target.clone());
-        let until = self.span.end().plus_ms(DECISION_MS);
-        let (selection, mut search) = offloaded(move || {
-            let (selection, end) = (Selection::new(&index, &view.state, target.as_ref())?, index.first_since(until.0)?);
-            let search = Search::any_of(index, selection.0.clone(), 1..end, true);
-            Ok((Arc::new(selection), search))
-        })
-        .await?;
-        let archived = self.archived_until(search.held_from(), until);
-        let (mut replay, total) =
-            (self.starting_at(State::empty(*self.done.view.state.cluster())), archived + search.remaining());
-        // The archive has no index.
-        let (mut archive, mut next) = (Reader::new(self.services.archive.clone()), 1);
-        while next <= archived {
-            self.send_progress(next - 1, total).await?;
-            let records = archive.around(next).await.map_err(|why| unreached(&why))?;
-            let leaves: Vec<Bytes> =
-                records.into_iter().filter(|one| (next..=archived).contains(&one.seq)).map(|one| one.leaf).collect();
-            next += leaves.len() as u64;
-            replay = fold(replay, selection.clone(), leaves).await?;
-        }
-        archive.leave();
+        // A baseline may end inside a decision, which must be complete before the time in question.
+        let before = Stamp(self.span.start().0.saturating_sub(DECISION_MS * 1000));
+        let baseline = if self.query.is_full_replay { None } else { self.services.archive.baseline_before(before).await };
+        self.baseline_seq = baseline.as_ref().map_or(0, |baseline| baseline.id.record);
+        let (mut replay, selection) = self.load(baseline).await?;
+        let range = self.baseline_seq + 1..self.end().await?;
+        let mut selected = SelectedRecords::new(&self.services, Arc::new(selection), range).await?;
+        let total = selected.remaining();
         loop {
-            self.send_progress(total - search.remaining(), total).await?;
-            let found;
-            (found, search) = offloaded(move || Ok((search.next(PAGE_RECORDS)?, search))).await?;
-            let Some(found) = found else { return Ok(replay) };
-            replay = fold(replay, selection.clone(), found.into_iter().map(|(_, leaf)| leaf).collect()).await?;
+            self.send_progress(total - selected.remaining(), total).await?;
+            let Some(leaves) = selected.next().await? else { return Ok(replay) };
+            replay = fold(replay, leaves).await?;
         }
     }
 
-    /// The last archived record that has to be read.
-    fn archived_until(&self, held_from: u64, until: Stamp) -> u64 {
-        let (view, newest) = (self.services.view(), held_from.saturating_sub(1));
+    /// The replay at the baseline, and which later records it needs.
+    async fn load(&mut self, baseline: Option<Baseline>) -> Reply<(Replay, Selection)> {
+        let (index, view, target) = (self.services.index.clone(), self.done.view.clone(), self.query.target.clone());
+        let from = self.baseline_seq + 1;
+        let (past, secrets) = offloaded(move || {
+            let secrets = target.as_ref().map(|target| secrets_at(&index, &view.state, target, from));
+            let mut secrets = secrets.transpose()?.unwrap_or_default();
+            let past = PastState::load(*view.state.cluster(), baseline.as_ref(), |environment, secret| {
+                if target.as_ref().is_some_and(|target| target.environment == *environment && target.path == secret.path) {
+                    secrets.insert(secret.id.0);
+                }
+                secrets.contains(&secret.id.0) || is_setting(environment.as_str(), secret.path.as_str())
+            });
+            Ok((past, secrets))
+        })
+        .await?;
+        let PastState { state, misfits } = past.map_err(|error| Refused::fault("read the access baseline", &error))?;
+        let mut replay = self.starting_at(state);
+        if let Some((_, text)) = misfits.into_iter().find(|(secret, _)| *secret == ALL_ANSWERS || secrets.contains(secret)) {
+            replay.add_gap("replay", text);
+        }
+        Ok((replay, Selection::new(&secrets)))
+    }
+
+    /// The record after the last that has to be read.
+    async fn end(&mut self) -> Reply<u64> {
+        let (index, until) = (self.services.index.clone(), self.span.end().plus_ms(DECISION_MS));
+        let on_disk = offloaded(move || index.first_since(until.0)).await?;
+        let view = self.services.view();
         let archive = &view.state.areas().archive;
-        let mut segments =
-            std::iter::successors(archive.holding(Revision(1)), |segment| archive.holding(Revision(segment.last.0 + 1)));
-        segments.find(|segment| segment.stamp >= until).map_or(newest, |segment| segment.last.0.min(newest))
+        let segment = archive.after(archive.last_before(until)).next();
+        Ok(segment.map_or(on_disk, |segment| on_disk.min(segment.last.0 + 1)))
     }
 
     async fn send_progress(&mut self, done: u64, total: u64) -> Reply<()> {
@@ -195,7 +213,8 @@ impl Answer {
     }
 
     async fn send_summary(&mut self, coverage: v1::Coverage, entries: u64) -> Reply<()> {
-        let summary = v1::AccessSummary { coverage: Some(coverage), entries, index: self.done.index };
+        let summary =
+            v1::AccessSummary { coverage: Some(coverage), entries, index: self.done.index, baseline_seq: self.baseline_seq };
         self.send(v1::ListAccessResponse { summary: Some(summary), ..Default::default() }).await
     }
 
@@ -207,18 +226,13 @@ impl Answer {
     }
 }
 
-async fn fold(mut replay: Replay, selection: Arc<Selection>, leaves: Vec<Bytes>) -> Reply<Replay> {
+async fn fold(mut replay: Replay, leaves: Vec<Bytes>) -> Reply<Replay> {
     let work = move || -> Reply<Replay> {
         let replayed = metrics::counter!("holdfast_access_replayed_records_total");
         for leaf in &leaves {
-            let leaf = Leaf::decode(leaf).map_err(|error| Refused::fault("read the journal", &error))?;
-            if selection.contains(&leaf) {
-                replay.fold(
-                    &leaf,
-                    codec::decode(Kind::Event, leaf.detail).map_err(|error| Refused::fault("read the journal", &error))?,
-                );
-                replayed.increment(1);
-            }
+            let leaf = records::leaf(leaf)?;
+            replay.fold(&leaf, records::event(&leaf)?);
+            replayed.increment(1);
         }
         Ok(replay)
     };

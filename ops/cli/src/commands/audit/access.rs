@@ -33,6 +33,9 @@ struct Filter {
     /// Only entries with this name or of this person, such as ana@example.org or machine/ci.
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
+    /// Replay all records since the cluster was created, instead of starting at a baseline.
+    #[arg(long)]
+    full_replay: bool,
 }
 
 /// Shows who has access to a path.
@@ -87,6 +90,7 @@ impl Filter {
             at_ms,
             from_ms,
             to_ms,
+            full_replay: self.full_replay,
             kinds: self.kinds,
             name: self.name.unwrap_or_default(),
             ..Default::default()
@@ -118,7 +122,7 @@ pub(crate) async fn fetch(
 async fn show(session: &Session, request: v1::ListAccessRequest) -> Result<(), Failure> {
     let (entries, summary) = fetch(session, request.clone()).await?;
     let (covered, documents) = (summary.coverage.as_ref(), Vec::from_iter(entries.iter().map(entry_document)));
-    let document = json!({ "entries": documents, "coverage": coverage::document(covered), "index": summary.index });
+    let document = json!({ "entries": documents, "coverage": coverage::document(covered), "index": summary.index, "baseline_seq": summary.baseline_seq });
     session.out.show(&document, |out| write_table(out, &request, &entries))?;
     coverage::note(&session.out, covered);
     if entries.is_empty() && coverage::is_complete(covered) {

@@ -1,0 +1,79 @@
+//! The rows of a baseline: the state that a replay of all earlier records leads to. Like those records, it has no values and no keys.
+//!
+//! It has the metadata of every secret, but only the secrets that a replay concerns are loaded.
+
+use bytes::Bytes;
+use node_core::archive::{Baseline, BaselineError};
+use node_domain::State;
+use node_domain::ids::{ClusterId, EnvironmentName};
+use node_domain::secret::Secret;
+use node_domain::state::Piece;
+use proto_record::codec::{self, Kind};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The key in [`PastState::misfits`] of records that concern every answer.
+pub(super) const ALL_ANSWERS: u64 = 0;
+
+/// New variants are added at the end.
+#[derive(Serialize, Deserialize)]
+enum Row {
+    Piece(Box<Piece>),
+    Misfit { secret: u64, text: String },
+}
+
+/// A replayed state, with some of its secrets.
+pub(super) struct PastState {
+    pub(super) state: State,
+    /// The first record of each secret that could not be replayed. Later answers must still mention it.
+    pub(super) misfits: BTreeMap<u64, String>,
+}
+
+impl PastState {
+    /// Without a baseline, it is the state before the first record.
+    pub(super) fn load(
+        cluster: ClusterId,
+        baseline: Option<&Baseline>,
+        mut is_wanted: impl FnMut(&EnvironmentName, &Secret) -> bool,
+    ) -> Result<PastState, BaselineError> {
+        let (mut state, mut misfits) = (State::empty(cluster), BTreeMap::new());
+        for row in baseline.into_iter().flat_map(Baseline::rows) {
+            match decode(&row?)? {
+                Row::Misfit { secret, text } => drop(misfits.insert(secret, text)),
+                Row::Piece(piece) => match &*piece {
+                    Piece::Head { .. } => state = State::start(*piece).map_err(undecodable)?,
+                    Piece::Secret(environment, secret) if !is_wanted(environment, secret) => {}
+                    _ => state.take(*piece).map_err(undecodable)?,
+                },
+            }
+        }
+        Ok(PastState { state, misfits })
+    }
+
+    /// The rows of the next baseline. Secrets that were not loaded from the `previous` one are carried over.
+    pub(super) fn rows<'a>(
+        &'a self,
+        previous: Option<&'a Baseline>,
+        was_loaded: impl Fn(&EnvironmentName, &Secret) -> bool + 'a,
+    ) -> impl Iterator<Item = Result<Bytes, BaselineError>> + 'a {
+        let pieces = self.state.pieces().map(|piece| Row::Piece(Box::new(piece)));
+        let misfits = self.misfits.iter().map(|(secret, text)| Row::Misfit { secret: *secret, text: text.clone() });
+        let carry = move |row: Bytes| -> Result<Option<Bytes>, BaselineError> {
+            let Row::Piece(piece) = decode(&row)? else { return Ok(None) };
+            let Piece::Secret(environment, secret) = &*piece else { return Ok(None) };
+            // Its environment may have been deleted, and created again.
+            let exists = self.state.environment(environment).is_ok_and(|home| home.about.created <= secret.created);
+            Ok((exists && !was_loaded(environment, secret)).then_some(row))
+        };
+        let carried = previous.into_iter().flat_map(Baseline::rows).filter_map(move |row| row.and_then(&carry).transpose());
+        pieces.chain(misfits).map(|row| Ok(Bytes::from(codec::encode(Kind::StatePiece, &row)))).chain(carried)
+    }
+}
+
+fn decode(row: &[u8]) -> Result<Row, BaselineError> {
+    codec::decode(Kind::StatePiece, row).map_err(undecodable)
+}
+
+fn undecodable(error: impl std::fmt::Display) -> BaselineError {
+    BaselineError::Undecodable(error.to_string())
+}

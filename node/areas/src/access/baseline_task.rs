@@ -1,0 +1,161 @@
+//! Every node computes a baseline for each day of records, from the previous baseline and that day.
+
+use super::baseline::{ALL_ANSWERS, PastState};
+use super::records::{self, SelectedRecords};
+use super::replay::{apply, is_replayed};
+use super::selection::{Selection, is_setting};
+use crate::feature::FeatureContext;
+use bytes::Bytes;
+use node_core::archive::{Baseline, BaselineError, BaselineId};
+use node_core::status::Refused;
+use node_domain::ids::{EnvironmentName, Revision, Stamp};
+use node_domain::secret::Secret;
+use node_services::api::audit::{offloaded, unreached};
+use node_services::request::{Reply, ServiceContext};
+use proto_time::Backoff;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+const PERIOD: Duration = Duration::from_secs(5);
+/// The pause between two baselines while the task catches up.
+const PAUSE: Duration = Duration::from_millis(50);
+const RETRY: Backoff = Backoff::from_millis(10_000, 3_600_000);
+const DAY_MS: u64 = 86_400_000;
+/// Fewer records are replayed faster than a baseline is read.
+const RECORDS_MIN: u64 = 256;
+/// Baselines take at most this much for each record, a tenth of a usual one. Large baselines are therefore further apart.
+const BYTES_PER_RECORD: u64 = 20;
+/// A baseline ends early when its selected records take this much memory.
+const RECORD_BYTES_MAX: usize = 64 << 20;
+
+/// The newest baseline; zeros if there is none.
+#[derive(Clone, Copy, Default)]
+struct Newest {
+    record: u64,
+    stamp_us: u64,
+    bytes: u64,
+}
+
+struct BaselineTask {
+    context: FeatureContext,
+    newest: Newest,
+    /// The newest baseline, the first record on this node, and whether it led, when baselines were last archived.
+    archived: Option<(u64, u64, bool)>,
+}
+
+pub(super) async fn run(context: FeatureContext) {
+    let (mut task, mut backoff, mut pause) = (BaselineTask { context, newest: Newest::default(), archived: None }, RETRY, PERIOD);
+    loop {
+        tokio::time::sleep(pause).await;
+        let added = task.add_next().await;
+        metrics::gauge!("holdfast_access_baseline_seq").set(task.newest.record as f64);
+        pause = match task.archive().await.and(added) {
+            Ok(was_added) => {
+                backoff = RETRY;
+                if was_added { PAUSE } else { PERIOD }
+            }
+            Err(why) => {
+                tracing::warn!(%why, "an access baseline could not be saved; it will be retried");
+                backoff.next_delay()
+            }
+        };
+    }
+}
+
+impl BaselineTask {
+    /// Returns whether a baseline was due.
+    async fn add_next(&mut self) -> Reply<bool> {
+        let services = self.context.services.clone();
+        if services.archive.first_seq() > 1 || next_end(&services, self.newest).await?.is_none() {
+            return Ok(false);
+        }
+        let previous = services.archive.baseline_before(Stamp(u64::MAX)).await;
+        self.newest = previous.as_ref().map_or_else(Newest::default, |one| Newest {
+            record: one.id.record,
+            stamp_us: one.id.stamp.0,
+            bytes: one.bytes,
+        });
+        let Some(mut end) = next_end(&services, self.newest).await? else { return Ok(false) };
+        let mut selected =
+            SelectedRecords::new(&services, Arc::new(Selection::of_baseline()), self.newest.record + 1..end + 1).await?;
+        let (mut leaves, mut bytes) = (Vec::new(), 0);
+        while let Some(page) = selected.next().await? {
+            bytes += page.iter().map(Bytes::len).sum::<usize>();
+            // A leaf would keep its whole block in memory.
+            leaves.extend(page.iter().map(|leaf| leaf.to_vec()));
+            if let Some(last) = page.last().filter(|_| bytes > RECORD_BYTES_MAX) {
+                end = records::leaf(last)?.seq;
+                break;
+            }
+        }
+        drop(selected);
+        let last = services.archive.record(end).await.map_err(|why| unreached(&why))?;
+        let id = BaselineId { record: end, stamp: Stamp(records::leaf(&last.leaf)?.stamp_us), chain: last.chain };
+        let bytes = offloaded(move || Ok(write(&services, previous.as_ref(), &leaves, id))).await??;
+        self.newest = Newest { record: end, stamp_us: id.stamp.0, bytes };
+        Ok(true)
+    }
+
+    async fn archive(&mut self) -> Reply<()> {
+        let (services, is_leader) = (&self.context.services, self.context.replica.leads());
+        let now = Some((self.newest.record, services.journal.first_seq(), is_leader));
+        if self.archived != now && services.view().state.areas().archive.count() > 0 {
+            services.archive.archive_baselines(is_leader).await.map_err(failed)?;
+            self.archived = now;
+        }
+        Ok(())
+    }
+}
+
+/// The last record of the next baseline, if one is due.
+async fn next_end(services: &ServiceContext, newest: Newest) -> Reply<Option<u64>> {
+    let view = services.view();
+    let (archive, day_later) = (&view.state.areas().archive, Stamp(newest.stamp_us).plus_ms(DAY_MS));
+    let earliest = newest.record + RECORDS_MIN.max(newest.bytes / BYTES_PER_RECORD);
+    // Recent questions should not need the archive, so its end gets a baseline sooner.
+    let mut bytes = 0;
+    for segment in archive.after(Revision(newest.record)) {
+        bytes += segment.bytes;
+        if (segment.stamp >= day_later && segment.last.0 >= earliest)
+            || (segment.last == archive.newest() && bytes >= newest.bytes)
+        {
+            return Ok(Some(segment.last.0));
+        }
+    }
+    if earliest >= view.state.revision().0 || view.state.stamp() < day_later {
+        return Ok(None);
+    }
+    let first =
+        services.archive.record(services.journal.first_seq().max(newest.record + 1)).await.map_err(|why| unreached(&why))?;
+    let (index, day_end) = (services.index.clone(), Stamp(records::leaf(&first.leaf)?.stamp_us).plus_ms(DAY_MS));
+    if view.state.stamp() < day_end {
+        return Ok(None);
+    }
+    Ok(Some(earliest.max(offloaded(move || index.first_since(day_end.0)).await? - 1)))
+}
+
+/// Replays `leaves` on the previous baseline, and returns the size of the new one.
+fn write(services: &ServiceContext, previous: Option<&Baseline>, leaves: &[Vec<u8>], id: BaselineId) -> Reply<u64> {
+    let changed = leaves.iter().map(|leaf| records::leaf(leaf).map(|leaf| leaf.secret)).collect::<Reply<BTreeSet<u64>>>()?;
+    let is_loaded = |environment: &EnvironmentName, secret: &Secret| {
+        changed.contains(&secret.id.0) || is_setting(environment.as_str(), secret.path.as_str())
+    };
+    let cluster = *services.view().state.cluster();
+    let mut past = PastState::load(cluster, previous, is_loaded).map_err(failed)?;
+    for leaf in leaves {
+        let leaf = records::leaf(leaf)?;
+        let event = records::event(&leaf)?;
+        if is_replayed(&event)
+            && let Some(misfit) = apply(&mut past.state, &leaf, event)
+        {
+            let concerned = if is_setting(leaf.environment, leaf.subject) { ALL_ANSWERS } else { leaf.secret };
+            past.misfits.entry(concerned).or_insert(misfit);
+        }
+    }
+    services.archive.write_baseline(id, past.rows(previous, is_loaded)).map_err(failed)
+}
+
+fn failed(error: BaselineError) -> Refused {
+    Refused::unavailable(error.to_string())
+}

@@ -1,0 +1,71 @@
+//! Reads the selected records of a range in their order: from the archive, and then through this node's index.
+
+use super::selection::Selection;
+use bytes::Bytes;
+use node_core::archive::Reader;
+use node_core::status::Refused;
+use node_domain::Event;
+use node_services::api::audit::{offloaded, unreached};
+use node_services::request::{Reply, ServiceContext};
+use proto_record::codec::{self, Kind};
+use proto_record::leaf::Leaf;
+use std::ops::Range;
+use std::sync::Arc;
+use storage::journal_index::Search;
+
+/// Most records of one page from the index.
+const PAGE_RECORDS: usize = 512;
+
+pub(super) struct SelectedRecords {
+    selection: Arc<Selection>,
+    archive: Reader,
+    /// What is left to read there. The archive has no index.
+    archived: Range<u64>,
+    search: Option<Search>,
+}
+
+impl SelectedRecords {
+    pub(super) async fn new(services: &ServiceContext, selection: Arc<Selection>, range: Range<u64>) -> Reply<SelectedRecords> {
+        let (index, wanted, searched) = (services.index.clone(), selection.0.clone(), range.clone());
+        let search = offloaded(move || Ok(Search::any_of(index, wanted, searched, true))).await?;
+        let archived = range.start..range.end.min(search.held_from());
+        Ok(SelectedRecords { selection, archive: Reader::new(services.archive.clone()), archived, search: Some(search) })
+    }
+
+    /// The number of records that have not been searched yet.
+    pub(super) fn remaining(&self) -> u64 {
+        self.archived.end.saturating_sub(self.archived.start) + self.search.as_ref().map_or(0, Search::remaining)
+    }
+
+    /// The next page, which may be empty. `None` at the end.
+    pub(super) async fn next(&mut self) -> Reply<Option<Vec<Bytes>>> {
+        let mut leaves: Vec<Bytes>;
+        if self.archived.is_empty() {
+            self.archive.leave();
+            let Some(mut search) = self.search.take() else { return Ok(None) };
+            let (found, search) = offloaded(move || Ok((search.next(PAGE_RECORDS)?, search))).await?;
+            let Some(found) = found else { return Ok(None) };
+            self.search = Some(search);
+            leaves = found.into_iter().map(|(_, leaf)| leaf).collect();
+        } else {
+            let records = self.archive.around(self.archived.start).await.map_err(|why| unreached(&why))?;
+            leaves = records.into_iter().filter(|one| self.archived.contains(&one.seq)).map(|one| one.leaf).collect();
+            self.archived.start += leaves.len() as u64;
+        }
+        let selection = self.selection.clone();
+        offloaded(move || {
+            // A record that cannot be decoded stays, and fails the replay.
+            leaves.retain(|leaf| Leaf::decode(leaf).ok().is_none_or(|leaf| selection.contains(&leaf)));
+            Ok(Some(leaves))
+        })
+        .await
+    }
+}
+
+pub(super) fn leaf(record: &[u8]) -> Reply<Leaf<'_>> {
+    Leaf::decode(record).map_err(|error| Refused::fault("read the journal", &error))
+}
+
+pub(super) fn event(leaf: &Leaf<'_>) -> Reply<Event> {
+    codec::decode(Kind::Event, leaf.detail).map_err(|error| Refused::fault("read the journal", &error))
+}
