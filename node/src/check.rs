@@ -97,7 +97,9 @@ pub fn node(config: &Config, ambient: &Ambient) -> Vec<Finding> {
         owner::files(config),
     ];
     found.extend(certificates(config, ambient));
-    found.extend(if runs { Vec::new() } else { ports(config) });
+    // A fenced node keeps its ports, but not the lock.
+    let is_fenced = node_core::fencing::check_marker(&config.node.data).is_err();
+    found.extend(if runs || is_fenced { Vec::new() } else { ports(config) });
     found.extend(advertised(config).into_iter().chain(certificate_names(config)));
     found.extend([open_files(config), locked_memory(), snapshots(config)]);
     found
