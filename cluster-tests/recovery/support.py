@@ -46,6 +46,15 @@ class Cluster(testkit.Cluster):
     def get(self, path: str, *flags: str) -> str:
         return self.run("get", path, *flags, "-o", "raw")
 
+    def alerts(self) -> str:
+        return self.run("alert", "list", "-o", "json")
+
+    def unfence(self, *flags: str) -> str:
+        """Runs the command on the first node, with the settings that the node has."""
+        pairs = (setting.split("=", 1) for setting in self.settings)
+        variables = [f"HOLDFAST_{name.replace('.', '_').upper()}={value}" for name, value in pairs]
+        return self.run(*variables, "holdfastd", "unfence", "--config", self.config(self.ids[0]), *flags, program="env")
+
     def only_lease(self, role: str) -> Any:
         """Creates dynamic credentials, and returns them once the database has no other dynamic user.
 
@@ -98,6 +107,25 @@ class Case(unittest.TestCase):
         )
         new.start()
         return new
+
+    def clone(self, cluster: Cluster) -> Cluster:
+        """A snapshot of the disk of a running one-node cluster, with other ports. It is not started."""
+        home, (node,) = Path(tempfile.mkdtemp(dir=self.home)), cluster.ids
+        with cluster.suspended():
+            shutil.copytree(cluster.kit, home / "kit")
+        clone = Cluster(1, *cluster.settings, home=home, first=node)
+        clone.variables |= self.variables
+        self.addCleanup(clone.stop)
+        for kind, port in zip(("client", "peer"), testkit.free_ports(2), strict=True):
+            for file in (clone.config(node), clone.profile):
+                file.write_text(file.read_text().replace(cluster.address(node, kind), f"127.0.0.1:{port}"))
+        return clone
+
+    def revert(self, cluster: Cluster, snapshot: Cluster) -> None:
+        """Restarts a one-node cluster with the data of its earlier `clone`."""
+        cluster.lose()
+        (snapshot.seal / "data").rename(cluster.seal / "data")
+        cluster.start()
 
     def break_location(self, cluster: Cluster) -> Path:
         """Puts a file in the place of the backup directory, before a node can create that again. Returns the moved directory."""

@@ -85,9 +85,8 @@ class ContinuousBackup(Case):
         with mock.patch.dict(os.environ, self.variables):
             first = self.lose_under_load()
             first.settled(saved=first.report["revision"])
-            self.restore(first)
-        until("the second restore fences the first", lambda: first.nodes[first.ids[0]].poll() is not None)
-        self.assertIn("was superseded by epoch", first.log(first.ids[0]).read_text())
+            self.restore(first, "--take-over")
+        first.wait_fenced(*first.ids)
 
     def test_a_key_generated_on_a_follower_and_the_last_write_before_a_stop_are_saved(self):
         cluster = self.cluster(NO_TIMER, size=3)

@@ -1,15 +1,33 @@
 """Only one timeline of a cluster stays live."""
 
+import json
+import shutil
+import ssl
 import subprocess
+from http.client import HTTPSConnection
+from unittest import mock
 
-from support import Case, Cluster, until
+from support import Case, Cluster
 
 
 class Fencing(Case):
-    def assert_fenced(self, cluster, node):
-        until(f"node {node} exits", lambda: cluster.nodes[node].poll() is not None)
-        self.assertEqual(cluster.nodes.pop(node).returncode, 1)
-        self.assertIn("was superseded by epoch", cluster.log(node).read_text())
+    def assert_explains_the_fence(self, cluster, node):
+        def get(path):
+            connection = HTTPSConnection(cluster.address(node), context=ssl.create_default_context(cafile=cluster.ca_file))
+            self.addCleanup(connection.close)
+            connection.request("GET", path)
+            answer = connection.getresponse()
+            return answer.status, answer.read().decode()
+
+        self.assertEqual((get("/health/live")[0], get("/health/ready")[0]), (200, 503))
+        self.assertEqual(json.loads(get("/health")[1])["role"], "fenced")
+        for path in ("/api/v1/environments", "/v1/secret/data/app/key"):
+            self.assertRegex(str(get(path)), "503.*holdfastd unfence")
+        command = ["holdfastd", "check", "--offline", "--config", cluster.config(node)]
+        checked = subprocess.run(command, env=cluster.variables, capture_output=True, text=True)
+        self.assertEqual(checked.returncode, 1)
+        self.assertRegex(checked.stdout, "WRONG +data +this node is fenced")
+        self.assertNotIn("cannot listen", checked.stdout)
 
     def test_an_old_majority_stops_when_it_reaches_the_recovered_node(self):
         cluster = self.enterContext(Cluster(3, home=self.home))
@@ -24,24 +42,55 @@ class Fencing(Case):
 
         cluster.ids = range(1, 4)
         cluster.launch()
-        for node in (1, 2):
-            self.assert_fenced(cluster, node)
+        cluster.wait_fenced(1, 2)
         cluster.put("app/key", "on the survivor")
 
         # The marker is enough.
         cluster.stop()
-        again = subprocess.run(cluster.command(1), capture_output=True, text=True, timeout=90)
-        self.assertIn("superseded", again.stderr)
+        cluster.launch(1)
+        cluster.wait_fenced(1)
+        self.assert_explains_the_fence(cluster, 1)
         with self.assertRaisesRegex(RuntimeError, "superseded"):
             cluster.run("operator", "recover", "--server-config", cluster.config(1), "--i-accept-loss")
+
+    def test_one_command_undoes_a_wrong_takeover(self):
+        live = self.cluster(size=3)
+        live.settled(saved=live.put("app/key", "production"))
+        with self.assertRaisesRegex(RuntimeError, "not fenced"):
+            live.unfence()
+        trial = self.restore(live, "--take-over")
+        trial.settled(saved=trial.put("app/key", "trial"))
+        live.wait_fenced(*live.ids)
+        with self.assertRaisesRegex(RuntimeError, "still running"):
+            live.unfence()
+        trial.stop()
+        live.unfence()
+        live.wait()
+        trial.start()
+        self.assertIn("was revoked", trial.attempt("snapshot", "save").stderr)
+        live.settled(saved=live.put("app/other", "value"))
+        self.assertIn("undid the fence", live.alerts())
+        self.assertEqual(self.restore(live, "--test-copy").get("app/key"), "production")
+
+    def test_a_restore_does_not_take_the_location_from_a_cluster_that_came_back_first(self):
+        live = self.cluster()
+        live.stop()
+        with mock.patch.object(Cluster, "start"):
+            late = self.restore(live)
+        live.start()
+        live.settled(saved=live.put("app/key", "production"))
+        late.start()
+        self.assertIn("another running copy", late.attempt("snapshot", "save").stderr)
+        self.assertEqual(list(self.backups.rglob(f"*{late.report['epoch']}*")), [])
 
     def test_a_restore_fences_through_the_location_and_a_fork_needs_a_choice(self):
         old = self.cluster()
         old.settled(saved=old.put("app/kept", "value"))
-        trial = self.restore(old)
+        trial = self.restore(old, "--take-over")
         trial.run("secret", "destroy", "app/kept", "--all")
         trial.run("snapshot", "save")
-        self.assert_fenced(old, 1)
+        old.wait_fenced(1)
+        old.stop()
         trial.stop()
 
         # What release 0.2.0 left behind: the trial's snapshots without a succession record, and production going on.
@@ -54,10 +103,11 @@ class Fencing(Case):
         with self.assertRaisesRegex(RuntimeError, f"--epoch 1` reaches .*--epoch {trial.report['epoch']}` reaches"):
             self.restore(old)
 
+        shutil.rmtree(self.backups / "timelines")
         record.rename(self.backups / "timelines")
         chosen = self.restore(old, "--epoch", "1")
         self.assertEqual(chosen.get("app/kept"), "value", "what the trial destroyed is not destroyed again")
         self.assertEqual((chosen.get("app/key"), chosen.report["supersedes"]), ("production", [1, trial.report["epoch"]]))
         chosen.settled(saved=chosen.report["revision"])
         trial.launch()
-        self.assert_fenced(trial, trial.ids[0])
+        trial.wait_fenced(*trial.ids)

@@ -1,4 +1,4 @@
-"""After every step of a random history, what health or a drill calls restorable does restore.
+"""After every step of a random history, production still serves, and what is called restorable restores its values.
 
 HOLDFAST_TEST_SEED chooses the history. With HOLDFAST_TEST_ROUNDS, every kind of step comes that often, and a drill follows each.
 """
@@ -7,8 +7,9 @@ import contextlib
 import os
 import random
 import shutil
+from unittest import mock
 
-from support import Case, damage
+from support import Case, damage, until
 
 SEED = int(os.environ.get("HOLDFAST_TEST_SEED", "1"))
 ROUNDS = int(os.environ.get("HOLDFAST_TEST_ROUNDS", "0"))
@@ -16,10 +17,12 @@ ROUNDS = int(os.environ.get("HOLDFAST_TEST_ROUNDS", "0"))
 
 class RandomHistory(Case):
     def test_what_is_called_restorable_restores(self):
-        self.random, self.writes = random.Random(SEED), []
+        self.random, self.writes, self.revoked = random.Random(SEED), [], []
         self.live = self.cluster("backup.continuous_every_ms=500")
         harmful = [self.delete_file, self.damage_file]
-        steps = [self.save, self.rotate, self.drop_old, self.rekey, self.prune, self.lose_and_restore, *harmful] * max(ROUNDS, 1)
+        copies = [self.revert_disk, self.clone_machine, self.run_trial, self.run_trial_on_a_copied_location]
+        steps = [self.save, self.rotate, self.drop_old, self.rekey, self.prune, self.lose_and_restore, *harmful, *copies]
+        steps *= max(ROUNDS, 1)
         self.random.shuffle(steps)
         for number, step in enumerate(steps):
             path, value = f"app/K{self.random.randrange(3)}", f"value-{number}"
@@ -28,6 +31,7 @@ class RandomHistory(Case):
             self.live.settled(saved=self.writes[-1][0])
             step()
             self.context = f"seed {SEED}, after {[done.__name__ for done in steps[: number + 1]]}"
+            self.assertEqual(self.live.get(path), value, self.context)
             self.check_health()
             if ROUNDS or step in harmful:
                 self.check_drill(must_pass=step not in harmful)
@@ -87,6 +91,49 @@ class RandomHistory(Case):
         self.live.lose()
         self.live = self.restore(self.live)
 
+    def revert_disk(self):
+        disk = self.clone(self.live)
+        self.write_elsewhere(self.live)
+        self.live.run("snapshot", "save", *self.random.choice([[], ["--incremental"]]))
+        self.revert(self.live, disk)
+
+    def clone_machine(self):
+        clone = self.clone(self.live)
+        clone.start()
+        self.write_elsewhere(clone)
+        self.assertIn("another running copy", clone.attempt("snapshot", "save").stderr)
+        clone.stop()
+
+    def run_trial(self):
+        """Without --test-copy."""
+        trial = self.restore(self.live)
+        self.assertEqual(trial.report["role"], "test-copy")
+        self.write_elsewhere(trial)
+        trial.stop()
+
+    def run_trial_on_a_copied_location(self):
+        """The copy has no running owner, so the trial is live. Its files are then replicated back."""
+        copy = self.home / f"copy-{len(self.writes)}"
+        with self.live.suspended():
+            shutil.copytree(self.backups, copy)
+        with mock.patch.object(self.live, "settings", [f"backup.to={copy}"]):
+            trial = self.restore(self.live, location=copy)
+        epoch = trial.report["epoch"]
+        self.write_elsewhere(trial)
+        trial.run("snapshot", "save")
+        until("the trial has a succession record", lambda: list(copy.glob(f"timelines/*/{epoch}.succession")))
+        trial.stop()
+        with self.live.suspended():
+            shutil.copytree(copy, self.backups, dirs_exist_ok=True)
+        until("production raises an alert", lambda: f"unfence --epoch {epoch}" in self.live.alerts(), pause=0.5)
+        self.assertEqual(self.live.restorable()[0], "warn")
+        self.live.unfence(f"--epoch={epoch}")
+        self.revoked.append(f"{epoch}-")
+
+    def write_elsewhere(self, cluster):
+        for number in range(3):
+            cluster.put(f"app/K{number}", "not of production's history")
+
     def delete_file(self):
         self.needed_file().unlink(missing_ok=True)
 
@@ -97,7 +144,10 @@ class RandomHistory(Case):
 
     def needed_file(self):
         """The newest full snapshot, a later file, or the manifest of one."""
-        files = sorted(self.backups.rglob("*.entry"), key=lambda file: [int(number) for number in file.name.split("-")[:2]])
+        abandoned = "".join(file.read_text() for file in self.backups.glob("*.abandoned"))
+        files = [*self.backups.glob("*.entry"), *self.backups.glob("continuous/*/*.entry")]
+        files = [file for file in files if file.stem not in abandoned and not file.name.startswith(tuple(self.revoked))]
+        files.sort(key=lambda file: [int(number) for number in file.name.split("-")[:2]])
         full = max(at for at, file in enumerate(files) if ".full" in file.name)
         manifest = files[full + int(self.random.random() * (len(files) - full))]
         return self.random.choice([manifest, manifest.with_suffix("")])

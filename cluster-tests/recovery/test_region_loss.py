@@ -82,9 +82,7 @@ class RegionLoss(Case):
         self.assertIn("paused", holdfast.attempt("creds", "create", "reader", "-o", "json").stderr)
 
         regions.link.reconnect()
-        for node in primary:
-            self.assertEqual(holdfast.nodes[node].wait(90), 1)
-            self.assertIn("was superseded by epoch", holdfast.log(node).read_text())
+        holdfast.wait_fenced(*primary)
         self.assertEqual(self.database_users(), users, "the new side leaves the database alone until it is checked")
 
         holdfast.run("connection", "check", "db")
@@ -94,7 +92,7 @@ class RegionLoss(Case):
         until("the new side drops the user of the old lease", lambda: lease["username"] not in self.database_users())
 
         # A standby that was behind at the promotion fetches its records afterwards.
-        holdfast.settled()
+        holdfast.settled(*regions.standbys)
         for node in primary:
             branch = holdfast.json("cluster", "standby", "failback", "--server-config", holdfast.config(node))
         self.assertTrue(branch["complete"])

@@ -155,6 +155,16 @@ class Cluster:
             except AssertionError as error:
                 raise AssertionError(f"{error}\n{self.log(node).read_text()[-2000:]}") from None
 
+    def wait_fenced(self, *nodes: int) -> None:
+        """Waits until each of these nodes refuses requests because it is fenced."""
+        for node in nodes:
+            command = ["holdfast", "--addr", f"https://{self.address(node)}", "--timeout=1s", "env", "list"]
+
+            def is_fenced(command: list[str] = command) -> bool:
+                return "is fenced" in subprocess.run(command, env=self.variables, input="", capture_output=True, text=True).stderr
+
+            until(f"node {node} is fenced", is_fenced, pause=0.5)
+
     def kill(self, *nodes: int) -> None:
         for process in [self.nodes.pop(node) for node in nodes if node in self.nodes]:
             process.kill()

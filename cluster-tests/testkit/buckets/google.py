@@ -6,6 +6,7 @@ It follows https://cloud.google.com/storage/docs/xml-api/overview: objects have 
 import json
 import threading
 import time
+from collections.abc import Callable
 from email.utils import formatdate
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import cast
@@ -24,6 +25,9 @@ class FakeGoogleStorage(ThreadingHTTPServer):
         # By name: the generation, which is the time of the write in microseconds, and the contents.
         self.objects: dict[str, tuple[int, bytes]] = {}
         self.uploads: dict[str, dict[int, bytes]] = {}
+        # The method or LIST, and the name. A listing appears once for each page of 1,000 names that it would take.
+        self.requests: list[tuple[str, str]] = []
+        self.refuses: Callable[[str, str], bool] = lambda method, name: False
         self.lock = threading.Lock()
         address = f"127.0.0.1:{self.server_port}"
         self.variables = {"HOLDFAST_GCS_ENDPOINT": f"http://{address}", "GCE_METADATA_HOST": address, "GCE_METADATA_IP": address}
@@ -68,6 +72,9 @@ class _Handler(BaseHTTPRequestHandler):
             return _error(404, "NoSuchBucket")
         if not name:
             return self._list(query) if self.command == "GET" else _error(501, "NotImplemented")
+        self.store.requests.append((self.command, name))
+        if self.store.refuses(self.command, name):
+            return _error(403, "AccessDenied")
         return self._write(name, query, sent) if self.command in ("PUT", "POST") else self._read_or_delete(name)
 
     def _write(self, name: str, query: dict[str, str], sent: bytes) -> Answer:
@@ -111,6 +118,7 @@ class _Handler(BaseHTTPRequestHandler):
             changed = time.strftime("%FT%TZ", time.gmtime(generation / 1e6))
             text += f"<Contents><Key>{name}</Key><Size>{len(contents)}</Size><LastModified>{changed}</LastModified>"
             text += f'<ETag>"{generation}"</ETag></Contents>'
+        self.store.requests += [("LIST", prefix)] * (1 + text.count("<Contents>") // 1000)
         return 200, f"<ListBucketResult>{text}{''.join(sorted(folders))}</ListBucketResult>".encode(), {}
 
 

@@ -1,0 +1,100 @@
+"""A backup location has one owner, and each node knows whether it reaches it."""
+
+import os
+import re
+import time
+from unittest import mock
+
+from support import Case, until
+from testkit import buckets
+
+FAST = ("backup.continuous_every_ms=100", "journal.copy_every_ms=200")
+DIVERGED = "a diverged history"
+
+
+class Directory(Case):
+    def test_of_two_running_copies_the_earlier_one_keeps_the_location(self):
+        live = self.cluster(*FAST)
+        live.settled(saved=live.put("app/key", "shared"))
+        clone = self.clone(live)
+        # As on another machine, the clone cannot see the lock. While production stands still, it looks like the next leader.
+        with live.suspended():
+            next(self.backups.glob("timelines/*/owner.lock")).unlink()
+            clone.start()
+            clone.settled(saved=clone.put("app/key", "clone"))
+        live.put("app/key", "production")
+        until("production raises an alert", lambda: DIVERGED in live.alerts(), pause=0.5)
+        until("the clone raises an alert", lambda: "another running copy" in clone.alerts(), pause=0.5)
+        live.settled(saved=live.put("app/other", "production"))
+        live.lose()
+        self.assertIn("another running copy", clone.attempt("snapshot", "save").stderr)
+        self.assertEqual(self.restore(live).get("app/key"), "production")
+
+    def test_a_follower_reports_that_its_location_is_not_the_leaders(self):
+        cluster = self.cluster(*FAST, size=3)
+        first = cluster.leader()
+        cluster.kill(first)
+        cluster.put("app/key", "under the next leader")
+        cluster.node_variables[first] = {"HOLDFAST_BACKUP_TO": str(self.home / "unmounted")}
+        cluster.settings.remove(f"backup.to={self.location}")
+        cluster.launch(first)
+        until("it warns", lambda: "the leader's backup is not there" in cluster.indicator("backup", first)["says"], pause=1)
+        self.assertEqual(cluster.indicator("backup", first)["status"], "warn")
+        self.assertEqual({cluster.restorable(node)[0] for node in cluster.ids if node != first}, {"pass"})
+        self.assertNotIn(DIVERGED, cluster.alerts())
+
+
+class BucketWithoutDeletion(Case):
+    def setUp(self):
+        super().setUp()
+        self.store = buckets.FakeGoogleStorage()
+        self.store.refuses = lambda method, name: method == "DELETE"
+        self.addCleanup(self.store.remove)
+        self.store.start()
+        self.location, self.variables = self.store.location, self.store.variables
+        self.enterContext(mock.patch.dict(os.environ, self.variables))
+
+    def test_reverted_disks_are_backed_up_and_both_histories_restore(self):
+        live = self.cluster(*FAST)
+        live.put("app/key", "shared")
+        disks = self.clone(live)
+        for number in range(3):
+            live.put("app/key", f"abandoned {number}")
+            live.run("snapshot", "save")
+        live.settled(saved=live.put("app/key", "abandoned"))
+        live.stop()
+        before = {name: found for name, found in self.store.objects.items() if not name.endswith("/owner")}
+
+        self.revert(live, disks)
+        live.settled(saved=live.put("app/key", "current"))
+        self.assertEqual(self.restore(live, "--test-copy").get("app/key"), "current")
+        code, report = live.drill(self.location)
+        self.assertEqual(code, 0, report)
+        (aside,) = set(re.findall(r"gs://\S+/abandoned/\w+", live.alerts()))
+        self.assertEqual(self.restore(live, "--test-copy", location=aside).get("app/key"), "abandoned")
+        self.assertEqual([name for name, found in before.items() if self.store.objects[name] != found], [])
+
+    def test_backups_go_on_where_no_object_can_be_replaced(self):
+        live = self.cluster(*FAST)
+        self.store.refuses = lambda method, name: method not in ("GET", "HEAD") and name in self.store.objects
+        live.stop()
+        live.start()
+        record = live.put("app/key", "value")
+        until("the change is saved", lambda: live.restorable()[1] >= record, pause=0.5)
+        self.assertIn("owner object cannot be renewed", live.indicator("backup")["says"])
+
+    def test_idle_requests_are_few_however_many_files_there_are(self):
+        live = self.cluster(size=3)
+        with self.store.lock:
+            folder = next(name for name in self.store.objects if "/audit/" in name).rpartition("/")[0]
+            for number in range(5000):
+                for old in (f"{folder.replace('audit', 'continuous')}/000001-{1:020}-{number}", f"{folder}/{0:020}-{number}"):
+                    self.store.objects[old] = 0, b""
+
+        # The last audit records are copied within 10 s. The window then holds one check and three renewals.
+        time.sleep(11)
+        self.store.requests.clear()
+        time.sleep(30)
+        billed = [request for request in self.store.requests if request[0] not in ("GET", "HEAD", "DELETE")]
+        self.assertLessEqual(len(billed) * 2 * 60 * 24 * 30, 600_000, billed)
+        self.assertIn("LIST", dict(billed))
