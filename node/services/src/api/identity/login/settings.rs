@@ -9,7 +9,7 @@ use node_domain::Rejection;
 use node_domain::decide::Purpose;
 use node_domain::identity::{FailedBy, Issuer};
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::vault_settings::HOME;
+use node_domain::policy::vault_settings::{DIRECTORIES, HOME};
 use node_domain::token::Login;
 use prost::Message as _;
 use proto::v1;
@@ -30,7 +30,12 @@ impl ServiceContext {
         let fields =
             v1::Fields::decode(opened.expose()).map_err(|_| Rejection::NodeFault(format!("{path} holds no settings")))?;
         let text = |(name, json): (String, String)| Some((name, serde_json::from_str(&json).ok()?));
-        Ok(Some((kept.about.custom.clone(), fields.json.into_iter().filter_map(text).collect())))
+        let mut texts: BTreeMap<String, String> = fields.json.into_iter().filter_map(text).collect();
+        // `holdfast put` keeps the line ending of a piped value, which no credential of a mount has.
+        if let Some(password) = texts.get_mut("password").filter(|_| path.starts_with(DIRECTORIES)) {
+            *password = password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned();
+        }
+        Ok(Some((kept.about.custom.clone(), texts)))
     }
 
     /// All that was said of the mount or role that is kept at a path. `None` where nothing was.
