@@ -363,6 +363,8 @@ service! {
         save_to_store(SaveToStoreRequest) -> SaveToStoreResponse;
         /// What lies where the node's settings say.
         list(ListSnapshotsRequest) -> ListSnapshotsResponse;
+        /// The chain hash after a record.
+        get_chain_hash(GetChainHashRequest) -> GetChainHashResponse;
         /// Deletes old snapshots from where the node's settings say.
         prune(PruneSnapshotsRequest) -> PruneSnapshotsResponse;
         /// Records what a drill found.

@@ -40,6 +40,7 @@ served! {
         save_to_store(v1::SaveToStoreRequest) -> v1::SaveToStoreResponse;
         list(v1::ListSnapshotsRequest) -> v1::ListSnapshotsResponse;
         prune(v1::PruneSnapshotsRequest) -> v1::PruneSnapshotsResponse;
+        get_chain_hash(v1::GetChainHashRequest) -> v1::GetChainHashResponse;
         report_drill(v1::ReportDrillRequest) -> v1::ReportDrillResponse;
     }
     streams {
@@ -115,12 +116,7 @@ impl SnapshotsService {
             Err(BackupError::NoPlace) => Default::default(),
             Err(error) => return Err(refused(error)),
         };
-        let chain = match message.chain_at {
-            0 => None,
-            record => self.door.archive.chain_at(record).await.ok(),
-        };
         Ok(v1::ListSnapshotsResponse {
-            chain: chain.map(|link| storage_crypto::hex::encode(&link)).unwrap_or_default(),
             entries: set.entries.iter().map(json).collect(),
             place,
             bad: set.bad.into_iter().map(|(name, why)| format!("{name}: {why}")).collect(),
@@ -136,6 +132,14 @@ impl SnapshotsService {
             revision: view.state.revision().0,
             signer: self.saving.backups.sealing().signer().public().to_string(),
         })
+    }
+
+    async fn get_chain_hash(&self, call: Call<v1::GetChainHashRequest>) -> Reply<v1::GetChainHashResponse> {
+        let (caller, message) = self.door.receive(call, Operation::SnapshotList);
+        self.permit(&caller, &message, &format!("record {}", message.record)).await?;
+        let revision = self.door.view().state.revision().0;
+        let link = if message.record <= revision { self.door.archive.chain_at(message.record).await.ok() } else { None };
+        Ok(v1::GetChainHashResponse { chain: link.map(|link| storage_crypto::hex::encode(&link)).unwrap_or_default(), revision })
     }
 
     async fn prune(&self, call: Call<v1::PruneSnapshotsRequest>) -> Reply<v1::PruneSnapshotsResponse> {

@@ -119,7 +119,7 @@ impl Drill {
     ) -> Result<(), Failure> {
         let bar = session.out.progress(5, "restoring");
         let is_newest = self.at_revision.is_none() && self.name.is_none();
-        let cluster = if is_newest && self.report_to_cluster { Some(freshness::ask_cluster(session, 0).await) } else { None };
+        let cluster = if is_newest && self.report_to_cluster { Some(freshness::ask_cluster(session).await) } else { None };
         let restored = scratch.restore(&self.from, self.at_revision, self.name.as_deref(), self.epoch).await?;
         report.restored(&restored, Step::took(started));
         let signer = scratch.signer()?.public().to_string();

@@ -370,6 +370,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     get("/snapshots", "Snapshots.List"),
     post("/snapshots", "Snapshots.SaveToStore"),
     post("/snapshots/download", "Snapshots.Save"),
+    get("/snapshots/chain-hash", "Snapshots.GetChainHash"),
     post("/snapshots/prune", "Snapshots.Prune"),
     post("/snapshots/drills", "Snapshots.ReportDrill"),
     post("/failover", "Failover.Promote"),

@@ -15,12 +15,12 @@ pub(super) const STEP: &str = "the backup is up to date";
 const SAME_HISTORY: &str = "the restored record has the same chain hash in the running cluster";
 
 /// Asks the running cluster what it has saved. That precedes the restore, so that the cluster's own location has at least as much.
-pub(super) async fn ask_cluster(session: &Session, chain_at: u64) -> Result<v1::ListSnapshotsResponse, Failure> {
+pub(super) async fn ask_cluster(session: &Session) -> Result<v1::ListSnapshotsResponse, Failure> {
     session
         .client()
         .await?
         .snapshots()
-        .list(v1::ListSnapshotsRequest { chain_at })
+        .list(v1::ListSnapshotsRequest {})
         .await
         .doing(|| "ask the cluster for its newest snapshot".to_owned())
 }
@@ -76,10 +76,14 @@ pub(super) fn check(
 
 /// Record numbers repeat after machines were reverted or cloned, so only the chain hash shows whose backup this is.
 pub(super) async fn check_history(session: &Session, restored: &Restored, report: &mut Report) -> Result<(), Failure> {
-    let (record, cluster) = (restored.revision, ask_cluster(session, restored.revision).await?);
+    let (record, client) = (restored.revision, session.client().await?);
+    let cluster = match client.snapshots().get_chain_hash(v1::GetChainHashRequest { record }).await {
+        Err(error) if error.code == tonic::Code::Unimplemented => v1::GetChainHashResponse::default(),
+        answer => answer.doing(|| "ask the cluster for its chain hash".to_owned())?,
+    };
     if cluster.chain == restored.chain {
         report.checked(SAME_HISTORY, true, "");
-    } else if !cluster.chain.is_empty() || (cluster.epoch > 0 && cluster.revision < record) {
+    } else if !cluster.chain.is_empty() || (1..record).contains(&cluster.revision) {
         let why = format!("the backup ends at a record {record} that the cluster does not have: it belongs to another history");
         report.fail(SAME_HISTORY, &why);
     } else {

@@ -81,7 +81,7 @@ pub(super) async fn unname(session: &Session, from: Option<&str>, name: &str) ->
 /// The snapshot with this name in the responding node's backup.to.
 pub(super) async fn find(session: &Session, name: &str) -> Result<Entry, Failure> {
     let named = list(session, None).await?.into_iter().find(|known| known.name == name).ok_or_else(|| unknown(name))?;
-    let answer = session.client().await?.snapshots().list(v1::ListSnapshotsRequest::default()).await;
+    let answer = session.client().await?.snapshots().list(v1::ListSnapshotsRequest {}).await;
     let entries = show::entries(&answer.doing(|| "list snapshots".to_owned())?.entries)?;
     let missing =
         || Failure::new(Exit::NotFound, format!("cannot find the snapshot {name}"), format!("{} is missing", named.file));

@@ -38,7 +38,7 @@ pub(super) async fn list(session: &Session, from: Option<&str>) -> Result<(), Fa
 }
 
 async fn of_node(session: &Session) -> Result<(BackupSet, About), Failure> {
-    let answer = session.client().await?.snapshots().list(v1::ListSnapshotsRequest::default()).await;
+    let answer = session.client().await?.snapshots().list(v1::ListSnapshotsRequest {}).await;
     let answer = answer.doing(|| "list snapshots".to_owned())?;
     let mut set = BackupSet::new(entries(&answer.entries)?);
     set.bad = answer.bad.into_iter().map(|line| (line, String::new())).collect();
