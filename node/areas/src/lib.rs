@@ -11,6 +11,7 @@ mod branches;
 mod break_glass;
 mod derived_token;
 mod entities;
+mod exposures;
 mod feature;
 mod lockout;
 mod objects;
@@ -52,6 +53,7 @@ const FEATURES: &[Registration] = &[
     register::<seals::Seals>(),
     register::<entities::Entities>(),
     register::<offboarding::Offboarding>(),
+    register::<exposures::Exposures>(),
     register::<access::AccessInventory>(),
     register::<lockout::Lockout>(),
     register::<branches::Branches>(),

@@ -2,6 +2,7 @@
 
 use crate::engine::{Engine, View};
 use crate::repair::records::is_beginning;
+use node_domain::areas::exposures::{Access, VersionId};
 use node_domain::ids::{Accessor, BadName, EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use node_domain::operation::{Effect, Operation};
 use node_domain::policy::Capability;
@@ -130,6 +131,26 @@ pub async fn seen_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
         }
     }
     Ok(seen)
+}
+
+/// The versions that a principal has read or written since then.
+///
+/// # Errors
+/// When that cannot be said here.
+pub async fn known_to(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<(VersionId, Access)>, Unanswered> {
+    let wanted = Wanted { actor: Some(principal.to_string()), outcome: Some(Outcome::Done), ..Wanted::default() };
+    let of = |deed: &Deed<&str>| {
+        Access::of(deed.operation).map(|access| (VersionId { secret: SecretId(deed.secret), number: deed.version }, access))
+    };
+    Ok(counted(engine, wanted, (since, None), of).await?.into_keys().flatten().collect())
+}
+
+/// Checks that this node has every record that is not archived.
+///
+/// # Errors
+/// While it is fetching older ones from other members.
+pub fn check_fetched(engine: &Engine) -> Result<(), Unanswered> {
+    check_held((engine.journal.first_seq(), 0), Stamp(u64::MAX), &engine.view())
 }
 
 /// Who was refused at a path since then, `-` where no valid token was shown.

@@ -17,6 +17,8 @@ mod credentials;
 #[macro_use]
 mod entities;
 #[macro_use]
+mod exposures;
+#[macro_use]
 mod lockout;
 #[macro_use]
 mod offboarding;
@@ -62,7 +64,7 @@ pub use kinds::{
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures]
 
     // A row is `Variant = number "name" Capability Effect GrantClass Flag…`. `operation/effect.rs` explains the last three.
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or

@@ -18,6 +18,7 @@ pub(crate) mod entity;
 pub(crate) mod environment;
 pub(crate) mod expiry;
 pub(crate) mod export;
+pub(crate) mod exposure;
 pub(crate) mod grants;
 pub(crate) mod group;
 pub(crate) mod import;
@@ -175,6 +176,9 @@ commands! {
     Group(group::Command),
     /// Show what a person holds, set up and has read, and revoke, pause or transfer it.
     Offboard(offboard::Offboard),
+    /// List values that were leaked or are known to a leaver, and sign them off.
+    #[command(subcommand)]
+    Exposure(exposure::Command),
     /// Manage access control policies.
     #[command(subcommand)]
     Policy(policy::Command),
@@ -300,6 +304,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Machine(command) => command.run(session).await,
         Command::CertRole(command) => command.run(session).await,
         Command::Issuer(command) => command.run(session).await,
+        Command::Exposure(command) => command.run(session).await,
         Command::Offboard(command) => command.run(session).await,
         Command::Entity(command) => command.run(session).await,
         Command::Group(command) => command.run(session).await,

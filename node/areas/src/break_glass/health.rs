@@ -1,7 +1,7 @@
 //! The health indicator `break-glass`. It only warns: nothing here keeps a node from serving.
 
 use node_domain::State;
-use node_domain::areas::break_glass::Incident;
+use node_domain::areas::break_glass::{ExposureKey, Incident};
 use node_domain::ids::Stamp;
 use node_services::health::Indicator;
 use node_services::health::indicators::{pass, warn};
@@ -22,7 +22,7 @@ pub(super) fn indicator(state: &State, now: Stamp) -> Option<Indicator> {
     let of_incidents = known.incidents().flat_map(|incident| problems(state, incident, now));
     let problems: Vec<String> = of_incidents.chain(of_profiles).take(NAMED_MAX).collect();
     if problems.is_empty() {
-        return Some(pass(NAME, "no profile lacks approvers, and no review or clean-up is outstanding".to_owned()));
+        return Some(pass(NAME, "no profile lacks approvers, and no review is overdue".to_owned()));
     }
     Some(warn(NAME, "emergency access needs attention".to_owned()).because(problems.join("; ")))
 }
@@ -30,8 +30,16 @@ pub(super) fn indicator(state: &State, now: Stamp) -> Option<Indicator> {
 fn problems(state: &State, incident: &Incident, now: Stamp) -> Vec<String> {
     let id = incident.id();
     let overdue = state.is_review_overdue(incident, now).then(|| format!("the review of request {id} is overdue"));
-    let open = if incident.cleaned_up.is_some() { state.open_exposures(incident) } else { 0 };
-    let exposed =
-        (open > 0).then(|| format!("{open} exposed secret versions are still in use (`holdfast break-glass report {id}`)"));
-    overdue.into_iter().chain(exposed).collect()
+    let is_open = incident.cleaned_up.is_some() && state.open_exposures(incident) > 0;
+    let activity = state.areas().break_glass.activity(id).filter(|_| is_open);
+    let unfinished = activity
+        .filter(|activity| activity.unresolved.iter().any(|key| !is_in_posture(state, key)))
+        .map(|_| format!("the clean-up of request {id} is not finished (`holdfast break-glass report {id}`)"));
+    overdue.into_iter().chain(unfinished).collect()
+}
+
+/// Posture lists exposed values that are current. A clean-up also waits for grace periods, destinations and destroyed secrets.
+fn is_in_posture(state: &State, key: &ExposureKey) -> bool {
+    let secret = state.environment(&key.environment).ok().and_then(|home| home.secret_by_id(key.secret));
+    secret.is_some_and(|secret| state.exposures_of(secret).iter().any(|exposed| exposed.sign_off.is_none()))
 }

@@ -79,6 +79,7 @@ fn progress(
             "readers get a new value, but Holdfast has no confirmation from any other system: make sure that the old value no longer works",
             String::new(),
         ),
+        (ExposureState::SignedOff, _) => ("it was signed off; `holdfast exposure list` shows by whom, and why", String::new()),
         (ExposureState::Replaced, _) => {
             ("it was replaced or destroyed; make sure that the old value no longer works", String::new())
         }

@@ -23,7 +23,9 @@ impl PostureService {
         let scope = convert::check_count("findings", limit, LISTED_MAX).and_then(|()| parse(&message));
         let command = scope.clone().map(|scope| posture(PostureCommand::Report { environment: scope.environment }));
         let done = self.0.services().submit(&caller, &message, command).await?;
-        let viewer = Viewer::caller(&self.0, &caller, &done.view)?;
+        let is_pending = done.view.state.areas().exposures.pending().next().is_some();
+        let view = if is_pending { crate::exposures::settled(self.0.services()).await } else { done.view.clone() };
+        let viewer = Viewer::caller(&self.0, &caller, &view)?;
         let mut survey = findings::survey(&self.0, viewer.clone(), scope?).await?;
         self.inspect_values(&caller, &viewer, &mut survey).await?;
         survey.sort();

@@ -6,6 +6,7 @@
 use super::leavers;
 use crate::posture::{ValueDates, rotation_counts};
 use node_domain::areas::break_glass::Incident;
+use node_domain::areas::exposures::ExposureCause;
 use node_domain::guard::{Alert, AlertKind, Severity};
 use node_domain::identity::Issuer;
 use node_domain::ids::Stamp;
@@ -64,9 +65,16 @@ impl Scope<'_> {
     }
 
     fn break_glass_exposures(&self) -> v1::ControlCheck {
-        let results = self.grants().map(|grant| {
-            let open = self.state.open_exposures(grant);
-            (open > 0).then(|| format!("Break-glass request {} exposed values that are still in use: {open}.", grant.id()))
+        // An exposure outlasts the clean-up of its request, and the request itself.
+        let counts = self.state.open_exposure_counts();
+        let listed = |id: u64| counts.get(&ExposureCause::BreakGlass(id)).copied().unwrap_or(0);
+        let forgotten = counts.iter().filter_map(|(cause, open)| match cause {
+            ExposureCause::BreakGlass(id) if self.state.areas().break_glass.incident(*id).is_none() => Some((*id, *open)),
+            _ => None,
+        });
+        let known = self.grants().map(|grant| (grant.id(), self.state.open_exposures(grant).max(listed(grant.id()))));
+        let results = known.chain(forgotten).map(|(id, open)| {
+            (open > 0).then(|| format!("Break-glass request {id} exposed values that are still in use: {open}."))
         });
         // The review of a root token ends the tracking of what it read.
         let reviewed = self.grants().filter(|one| one.review.as_ref().is_some_and(|review| review.at >= self.period.start));

@@ -1,12 +1,11 @@
-//! The check `leavers` of a report: whether people who have left, however they logged in, have left something active.
+//! The check `leavers` of a report: whether people who have left, however they logged in, have left something active or know a value in use.
 
 use super::checks::check;
 use node_domain::State;
-use node_domain::areas::Area;
+use node_domain::areas::exposures::ExposureCause;
 use node_domain::areas::offboarding::{ItemKind, Leaver};
-use node_domain::identity::user_principal;
-use node_domain::ids::{IdentityName, PrincipalName};
-use node_services::api::leavers::remaining;
+use node_domain::ids::PrincipalName;
+use node_services::api::leavers::{self, known_logins, remaining};
 use proto::v1;
 use std::collections::BTreeSet;
 
@@ -15,35 +14,22 @@ const LEAVERS_MAX: usize = 1_000;
 
 pub(super) fn test(state: &State) -> v1::ControlCheck {
     let known = known_logins(state);
-    let names = leavers(state, &known);
+    let names = leavers::all(state);
     let cut = (names.len() > LEAVERS_MAX).then(|| format!("Only {LEAVERS_MAX} of {} people were tested.", names.len()));
     let results = names.iter().take(LEAVERS_MAX).map(|name| {
         let text = remaining(state, name, |_| false)?;
         let shown = state.display_name(name.as_str()).filter(|shown| !text.contains(shown.as_str()));
         Some(format!("{}{text}.", shown.map(|shown| format!("{shown}: ")).unwrap_or_default()))
     });
-    check("leavers", results, cut.into_iter().chain(of_providers(state, &known)))
-}
-
-/// The logins that belong to an entity, or that an identity provider has described.
-fn known_logins(state: &State) -> BTreeSet<PrincipalName> {
-    let areas = state.areas();
-    let linked = areas.entities.entries().filter_map(|entry| entry.alias()).flat_map(|alias| &alias.principals);
-    linked.chain(areas.people.profiles().map(|profile| &profile.principal)).cloned().collect()
-}
-
-/// One login of each person who is disabled or deleted, or whose provider was removed.
-fn leavers(state: &State, known: &BTreeSet<PrincipalName>) -> Vec<PrincipalName> {
-    let (identity, areas) = (state.identity(), state.areas());
-    let disabled = identity.users().filter(|user| user.disabled).map(|user| user_principal(&user.name));
-    let recorded = areas.credentials.rows().map(|history| history.user.clone());
-    let deleted = recorded.filter(|name| IdentityName::parse(name.as_str()).is_ok_and(|name| identity.user(&name).is_none()));
-    let has_no_login = |name: &PrincipalName| {
-        state.display_name(name.as_str()).is_some() && !state.leaver(name).principals.iter().any(|own| state.can_log_in(own))
-    };
-    let others = known.iter().filter(|name| areas.entities.is_disabled(name) || has_no_login(name)).cloned();
-    let mut seen = BTreeSet::new();
-    disabled.chain(deleted).chain(others).filter(|name| seen.insert(state.leaver(name).principals)).collect()
+    let exposed = state.open_exposure_counts().into_iter().filter_map(|(cause, count)| {
+        let ExposureCause::Leaver(name) = cause else { return None };
+        let who = state.label(&name);
+        Some(format!(
+            "{who} knows values that are neither replaced nor signed off: {count}. `holdfast offboard {name}` lists them."
+        ))
+    });
+    let unsearched = state.exposure_gap().map(|why| format!("Leavers may know more values: {why}."));
+    check("leavers", results.chain(exposed.map(Some)), cut.into_iter().chain(unsearched).chain(of_providers(state, &known)))
 }
 
 /// A provider does not say when someone leaves. That matters for those whose access would outlast their login.

@@ -46,7 +46,7 @@ pub(super) async fn page(
         counts = offloaded(move || counts.add(&leaves).map(|()| counts)).await?.map_err(|error| unreadable(&error))?;
     }
     let next_seq = if next < end && !counts.is_past { next } else { 0 };
-    let view = services.view();
+    let view = if request.from_seq == 0 { crate::exposures::settled(services).await } else { services.view() };
     let groups =
         counts.groups.into_iter().map(|((operation, outcome), group)| group.show(&view.state, operation, outcome)).collect();
     let mut page = v1::SummarizeResponse { groups, next_seq, oldest_seq, ..Default::default() };

@@ -5,7 +5,7 @@ use node_domain::areas::AreaUpkeep;
 use node_domain::areas::archive::{ArchiveUpkeep, ArchivedSegment};
 use node_domain::command::Upkeep;
 use node_domain::ids::{Revision, Stamp};
-use node_domain::operation::ARCHIVE_LEVEL;
+use node_domain::operation::{ARCHIVE_LEVEL, MAINTENANCE_LEVEL};
 use node_domain::{Command, State};
 use proto_record::leaf::Leaf;
 use proto_time::Backoff;
@@ -180,7 +180,10 @@ impl Mover {
             }
             at = segment.last.0 + 1;
         }
-        if self.is_retained(first..next, state).await? {
+        // The state must first know who has read what in these records.
+        let is_summarized =
+            state.members().level() < MAINTENANCE_LEVEL || state.areas().exposures.progress().through.0 + 1 >= next;
+        if !is_summarized || self.is_retained(first..next, state).await? {
             return Ok(false);
         }
         let is_gone = offloaded(move || {

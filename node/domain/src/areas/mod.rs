@@ -11,6 +11,7 @@ pub mod break_glass;
 mod contract;
 pub mod credentials;
 pub mod entities;
+pub mod exposures;
 pub mod leases;
 pub mod lockout;
 pub mod offboarding;
@@ -57,6 +58,7 @@ macro_rules! each_area {
             Credentials credentials: credentials::Credentials;
             Lockout lockout: lockout::Lockout;
             People people: people::People;
+            Exposures exposures: exposures::Exposures;
         }
     };
 }

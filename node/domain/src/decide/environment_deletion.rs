@@ -167,6 +167,7 @@ impl Dependents<'_> {
             | AreaRow::Proofs(_)
             | AreaRow::Credentials(_)
             | AreaRow::Lockout(_)
+            | AreaRow::Exposures(_)
             | AreaRow::People(_) => {}
         }
     }

@@ -142,6 +142,8 @@ fn unnamed_anywhere(operation: Operation) -> &'static [Capability] {
         O::PolicySimulate | O::PolicyReview | O::AuditStreamPut => &[Audit],
         O::OffboardRead | O::OffboardApply => &[Capability::Identities, Capability::Tokens, Governance],
         O::StorePut => &[Cluster],
+        O::ExposureReport => &[Update],
+        O::AccountSignOff => &[Capability::Identities],
         // These need no one capability: any of several lets a caller see them.
         O::PromotionRead | O::ApprovalList => &[Approve, Promote],
         O::BreakGlassProfileRead | O::BreakGlassProfileList | O::BreakGlassRead | O::BreakGlassList => &[Audit, Governance],

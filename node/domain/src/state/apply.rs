@@ -117,6 +117,7 @@ impl State {
     ) -> Result<(), &'static str> {
         let at = At { seq, stamp, actor, level: self.members.level() };
         self.fold_offboarding(event, &at)?;
+        self.fold_exposures(event, &at);
         let actor = || actor.cloned().ok_or("it changes something without an actor");
         match event {
             Event::ClusterFounded { cluster } => self.fold_founding(*cluster, stamp),

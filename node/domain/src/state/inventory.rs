@@ -9,6 +9,7 @@ use crate::ids::PrincipalName;
 use crate::policy::{Asking, Capability};
 use crate::rejection::Rejection;
 use crate::token::Token;
+use std::collections::BTreeSet;
 
 impl State {
     /// The person with this principal. If nobody logs in under it, it may be the name of an entity.
@@ -52,7 +53,7 @@ impl State {
         match kind {
             K::User | K::Login => names.filter_map(|name| self.login_item(name)).filter(|item| item.id.kind == kind).collect(),
             K::Entity => self.entity_item(person).into_iter().collect(),
-            K::Tokens => names.filter_map(|name| self.tokens_item(name)).collect(),
+            K::Tokens => self.token_holders(person).into_iter().filter_map(|name| self.tokens_item(name)).collect(),
             K::OrphanToken => self.orphan_items(person),
             K::Wrapping => self.wrapping_items(person),
             K::SecretId => self.secret_id_items(person),
@@ -89,6 +90,12 @@ impl State {
         Some(Item { is_active: !entity.disabled, ..item(ItemKind::Entity, &entity.name, subject, detail) })
     }
 
+    /// The names that may have tokens. It takes one pass over all tokens, however many names there are.
+    fn token_holders<'a>(&self, person: &'a Leaver) -> BTreeSet<&'a PrincipalName> {
+        let aliases = person.principals.iter().filter(|name| name.as_str().starts_with("token/"));
+        self.tokens.values().filter_map(|token| person.principals.get(&token.principal)).chain(aliases).collect()
+    }
+
     fn tokens_item(&self, name: &PrincipalName) -> Option<Item> {
         let tokens: Vec<&Token> = self.tokens_named(name).filter(|token| token.is_valid_at(self.stamp)).collect();
         let logins = tokens.iter().filter(|token| token.login.is_of_its_own()).count();
@@ -99,7 +106,8 @@ impl State {
     }
 
     fn child_name_items(&self, person: &Leaver) -> Vec<Item> {
-        let tokens = person.principals.iter().flat_map(|name| self.tokens_named(name)).map(|token| token.accessor).collect();
+        let tokens =
+            self.token_holders(person).into_iter().flat_map(|name| self.tokens_named(name)).map(|token| token.accessor).collect();
         let names = self.names_below(tokens).into_iter().filter(|name| !person.principals.contains(name));
         let detail = "they have child tokens in this name: offboard it too, for what these read and set up";
         names.map(|name| item(ItemKind::ChildName, &name, &name, detail)).collect()
@@ -182,11 +190,13 @@ impl State {
     fn account_items(&self, person: &Leaver) -> Vec<Item> {
         let created = self.identity.users().filter(|user| {
             let name = user_principal(&user.name);
-            let setters = self.reset_by(&name, None);
-            person.principals.contains(&user.created_by) || setters.iter().any(|setter| person.principals.contains(*setter))
+            // The creator knew only the first password.
+            let is_first = self.areas.credentials.of(&name).is_none_or(|history| history.replaced.0 == 0);
+            let mut setters = self.reset_by(&name, None).into_iter().chain(is_first.then_some(&user.created_by));
+            setters.any(|setter| person.principals.contains(setter) && !self.areas.exposures.is_account_signed_off(&name, setter))
         });
         let others = created.filter(|user| !user.disabled && !person.principals.contains(&user_principal(&user.name)));
-        let detail = "they created it or reset its credentials: check who uses it, and that the password was changed";
+        let detail = "they created it or reset its credentials: check who uses it, then reset it or sign it off";
         others.map(|user| item(ItemKind::Account, &user.name, &user.name, detail)).collect()
     }
 }

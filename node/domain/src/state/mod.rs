@@ -7,6 +7,7 @@ mod asking;
 mod break_glass;
 mod entities;
 mod environments;
+mod exposures;
 mod inventory;
 mod keys;
 mod listing;
@@ -32,6 +33,7 @@ use mount_index::MountIndex;
 
 pub use alias_mounts::{AliasMount, has_groups};
 pub use apply::Misfit;
+pub use exposures::{Exposed, ValuePlace};
 pub use listing::Sight;
 pub use loader::StateLoader;
 pub use people::{Duplicate, FoundPerson, NameMatch};

@@ -64,6 +64,8 @@ convert::asked_of_system! {
     v1::SummarizeRequest, v1::RecordReportRequest,
 }
 convert::asked_of_system! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
+convert::asked_of_system! { v1::ListExposuresRequest: person, v1::SignOffAccountRequest: name }
+convert::asked! { v1::SignOffExposureRequest: path }
 convert::asked_of_system! { v1::GetOffboardingRequest: name, v1::ApplyOffboardingRequest: name }
 convert::asked_of_system! { v1::ListPipelinesRequest, v1::ListPipelineRunsRequest }
 convert::asked_of_system! {

@@ -2,8 +2,11 @@
 
 use crate::request::{Caller, Done};
 use node_domain::State;
-use node_domain::areas::offboarding::{Item, ItemKind};
-use node_domain::ids::PrincipalName;
+use node_domain::areas::Area;
+use node_domain::areas::offboarding::{Item, ItemKind, Leaver};
+use node_domain::identity::user_principal;
+use node_domain::ids::{IdentityName, PrincipalName};
+use std::collections::BTreeSet;
 
 /// The most items of one kind that a warning names.
 const NAMED_MAX: usize = 5;
@@ -14,16 +17,54 @@ pub fn visible_to(caller: &Caller, done: &Done, item: &Item) -> bool {
     caller.token_of_answer(view).is_ok_and(|token| view.state.authorize_item(&caller.asking(view, token), item).is_ok())
 }
 
-/// Names what is still active of a person who was disabled or deleted.
-pub fn remaining(state: &State, name: &PrincipalName, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
-    let mut items = state.inventory(&state.leaver(name));
+/// The logins that belong to an entity, or that an identity provider has described.
+pub fn known_logins(state: &State) -> BTreeSet<PrincipalName> {
+    let areas = state.areas();
+    let linked = areas.entities.entries().filter_map(|entry| entry.alias()).flat_map(|alias| &alias.principals);
+    linked.chain(areas.people.profiles().map(|profile| &profile.principal)).cloned().collect()
+}
+
+/// One login of each person who is disabled or deleted, or whose provider was removed.
+pub fn all(state: &State) -> Vec<PrincipalName> {
+    let known = known_logins(state);
+    let (identity, areas) = (state.identity(), state.areas());
+    let disabled = identity.users().filter(|user| user.disabled).map(|user| user_principal(&user.name));
+    let recorded = areas.credentials.rows().map(|history| history.user.clone());
+    let deleted = recorded.filter(|name| IdentityName::parse(name.as_str()).is_ok_and(|name| identity.user(&name).is_none()));
+    let has_no_login = |name: &PrincipalName| {
+        state.display_name(name.as_str()).is_some() && !state.leaver(name).principals.iter().any(|own| state.can_log_in(own))
+    };
+    let others = known.iter().filter(|name| areas.entities.is_disabled(name) || has_no_login(name)).cloned();
+    let mut seen = BTreeSet::new();
+    disabled.chain(deleted).chain(others).filter(|name| seen.insert(state.leaver(name).principals)).collect()
+}
+
+/// Those of these leavers who still have active items, each with the items.
+pub fn unfinished(state: &State, names: &[PrincipalName]) -> Vec<(PrincipalName, Vec<Item>)> {
+    // An inventory looks at all tokens, and most leavers have nothing left. So groups are ruled out together.
+    let group = Leaver { principals: names.iter().flat_map(|name| state.leaver(name).principals).collect(), entity: None };
+    let items = if names.is_empty() { Vec::new() } else { active_items(state, &group) };
+    match names {
+        _ if items.is_empty() => Vec::new(),
+        [name] => vec![(name.clone(), items)],
+        _ => names.chunks(names.len().div_ceil(2)).flat_map(|half| unfinished(state, half)).collect(),
+    }
+}
+
+fn active_items(state: &State, person: &Leaver) -> Vec<Item> {
+    let mut items = state.inventory(person);
     // An entity gives access only through its logins, and leases end with their tokens.
     items.retain(|item| match item.id.kind {
         ItemKind::Entity | ItemKind::Lease => false,
-        ItemKind::User => item.is_active && !state.areas().entities.is_disabled(name),
+        ItemKind::User => PrincipalName::parse(&item.id.name).is_ok_and(|name| state.can_log_in(&name)),
         _ => item.is_active,
     });
-    let items = summary(&items, is_visible)?;
+    items
+}
+
+/// Names what is still active of a person who was disabled or deleted.
+pub fn remaining(state: &State, name: &PrincipalName, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
+    let items = summary(&active_items(state, &state.leaver(name)), is_visible)?;
     Some(format!(
         "{name} leaves these behind, and they stay active: {items}. Run `holdfast offboard {name}` before you rotate secrets"
     ))

@@ -13,6 +13,7 @@ mod feature_requests;
 mod fields;
 pub mod identity;
 pub(crate) mod keys;
+pub mod known_values;
 pub(crate) mod leases;
 pub mod leavers;
 pub(crate) mod listing;

@@ -105,6 +105,9 @@ pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, rea
     if is_held || reach == Reach::Disk {
         return Some(is_held);
     }
+    if services.view().state.areas().exposures.names(principal) {
+        return Some(true);
+    }
     let (archive, until) = (&services.archive, Instant::now() + ARCHIVE_SEARCH_MAX);
     let in_time = || (Instant::now() <= until).then_some(());
     let mut past = PastSearch::new(archive.clone(), vec![wanted.clone()], (archive.first_seq()..held_from, 0..u64::MAX), false);

@@ -1,5 +1,6 @@
 //! `holdfast offboard`.
 
+mod checklist;
 mod reads;
 mod report;
 
@@ -12,6 +13,7 @@ use crate::{
     output::{mask::harmless, people},
     settings::Session,
 };
+use checklist::Checklist;
 use reads::Reads;
 use report::{Report, Step};
 
@@ -21,6 +23,7 @@ Examples:
   holdfast offboard ana@example.org --revoke --pause
   holdfast offboard ana --transfer-to ben --only route:production:team --only store:production:team
   holdfast offboard ana --rotate
+  holdfast offboard ana --sign-off production:shop/public-key --reason 'it is public'
 
 Without a flag, nothing is changed. All environments are covered. The exit code is 9 if something that was asked for was not done,
 and 3 if nobody has the name.";
@@ -46,9 +49,15 @@ pub(crate) struct Offboard {
     /// Make this person or principal the owner of their routes, stores, connections, schedules and pipelines.
     #[arg(long, value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     transfer_to: Option<String>,
-    /// Then rotate the secrets that they have read, unless they could still get the new values.
+    /// Then rotate the secrets whose current values they have read or entered, unless they could still get the new values.
     #[arg(long)]
     rotate: bool,
+    /// Accept this as it is: ENVIRONMENT:PATH, account:NAME, or all open ones with secrets or account; repeatable.
+    #[arg(long, value_name = "ITEM", requires = "reason")]
+    sign_off: Vec<String>,
+    /// With --sign-off: why that is safe. It is recorded in the audit log.
+    #[arg(long, value_name = "TEXT", requires = "sign_off", value_parser = NonEmptyStringValueParser::new())]
+    reason: Option<String>,
     /// Change only this item, or items of this kind; repeatable.
     #[arg(long, value_name = "ITEM")]
     only: Vec<String>,
@@ -63,9 +72,10 @@ impl Offboard {
         let mut inventory = self.inventory(&client).await?;
         let other_readers: Vec<String> = inventory.items.iter().filter_map(reads::principal_of).collect();
         let mut steps = Vec::new();
-        let is_change = self.rotate || !self.actions().is_empty();
+        let is_change = self.rotate || !self.sign_off.is_empty() || !self.actions().is_empty();
         if is_change {
             self.check_arguments(session, &inventory)?;
+            self.check_sign_offs(&client, &inventory).await?;
             confirm(session, &self.question(&inventory))?;
             for kind in CASCADING.into_iter().map(Some).chain([None]) {
                 let done = self.apply(&client, &inventory, kind).await;
@@ -74,7 +84,7 @@ impl Offboard {
                     inventory = match self.inventory(&client).await {
                         // Nothing is left of a name that only unused tokens had.
                         Err(failure) if failure.exit == Exit::NotFound => {
-                            v1::OffboardingInventory { items: Vec::new(), ..inventory }
+                            v1::OffboardingInventory { items: Vec::new(), remaining: String::new(), ..inventory }
                         }
                         listed => listed?,
                     };
@@ -83,14 +93,21 @@ impl Offboard {
             steps.extend(self.out_of_reach(&inventory));
         }
         let reads = Reads::of(&client, &inventory.principals).await;
+        let mut checklist = Checklist::of(&client, &inventory.principals).await;
+        if let Some(reason) = &self.reason {
+            steps.extend(checklist.sign_off(&client, &inventory, &self.sign_off, reason).await);
+            inventory = self.inventory(&client).await?;
+            checklist = Checklist::of(&client, &inventory.principals).await;
+        }
         if self.rotate {
             match self.why_not_rotate(&inventory) {
                 Some(why) => steps.push(Step::failed("rotate", "secrets", why)),
-                None => steps.extend(reads.rotate(session, &client, &self.name).await),
+                None => steps.extend(checklist.rotate(session, &client, &self.name).await),
             }
+            checklist = Checklist::of(&client, &inventory.principals).await;
         }
         let has_failed = steps.iter().any(|step| step.error.is_some());
-        Report { inventory, reads, steps, other_readers }.show(session)?;
+        Report { inventory, reads, checklist, steps, other_readers }.show(session)?;
         if has_failed { Err(Failure::told(Exit::Partial)) } else { Ok(()) }
     }
 
@@ -129,17 +146,32 @@ impl Offboard {
         {
             session.out.warn(&format!("the given flags change nothing about {idle}"));
         }
-        if inventory.items.is_empty() && inventory.omitted == 0 && !self.rotate {
+        if inventory.items.is_empty() && inventory.omitted == 0 && !self.rotate && self.sign_off.is_empty() {
             let why = format!("{name} has no login, credential or object");
             return Err(Failure::new(Exit::NotFound, what, why).next("check the name with `holdfast user list`"));
         }
         Ok(())
     }
 
+    async fn check_sign_offs(&self, client: &Client, inventory: &v1::OffboardingInventory) -> Result<(), Failure> {
+        let (name, what) = (&self.name, "nothing was done");
+        if self.sign_off.is_empty() {
+            return Ok(());
+        }
+        if self.rotate && self.sign_off.iter().any(|text| text == checklist::ALL_SECRETS) {
+            return Err(Failure::usage(what, "signing off all secrets leaves none to rotate", "run --rotate first"));
+        }
+        let checklist = Checklist::of(client, &inventory.principals).await;
+        let Some(unknown) = self.sign_off.iter().find(|text| !checklist.can_sign_off(inventory, text)) else { return Ok(()) };
+        let why = checklist.error.unwrap_or_else(|| format!("{unknown} names no open secret or account of {name}"));
+        Err(Failure::usage(what, why, format!("`holdfast offboard {name}` lists what is open")))
+    }
+
     fn question(&self, inventory: &v1::OffboardingInventory) -> String {
         let mut lines: Vec<String> =
             self.plan(inventory).iter().map(|(action, item)| format!("  {action} {}", item.id)).collect();
-        lines.extend(self.rotate.then(|| "  rotate the secrets that they have read".to_owned()));
+        lines.extend(self.sign_off.iter().map(|item| format!("  sign off {}", harmless(item))));
+        lines.extend(self.rotate.then(|| "  rotate the secrets that they have read or entered".to_owned()));
         format!(
             "{}\nThis is the plan for {}, in all environments.",
             lines.join("\n"),
@@ -163,10 +195,8 @@ impl Offboard {
                 action: action.to_owned(),
                 new_owner,
             };
-            steps.push(match client.offboarding().apply(request).await.doing(|| format!("{action} {}", item.id)) {
-                Ok(_) => Step::done(action, &item.id),
-                Err(failure) => Step::failed(action, &item.id, failure.why()),
-            });
+            let answer = client.offboarding().apply(request).await;
+            steps.push(Step::of(action, &item.id, answer.doing(|| format!("{action} {}", item.id))));
         }
         steps
     }

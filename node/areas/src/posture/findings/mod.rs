@@ -6,6 +6,7 @@ mod deadlines;
 mod finding;
 mod health;
 mod kind;
+mod offboarding;
 mod recovery;
 mod secrets;
 mod subject;
@@ -70,6 +71,7 @@ pub(super) async fn survey(shared: &Shared, viewer: Viewer, scope: Scope) -> Rep
         let (inputs, mut survey) = (Inputs { viewer: &viewer, scope: &scope, usage: &usage }, Survey::default());
         secrets::check(&inputs, &mut survey);
         access::check(&inputs, &mut survey);
+        offboarding::check(&inputs, &mut survey);
         deadlines::check(&inputs, &mut survey);
         capacity::check(&inputs, engine.sealing.root_version_count(), &mut survey);
         if let Some(parts) = &parts {

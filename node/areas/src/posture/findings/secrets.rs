@@ -6,20 +6,19 @@ use super::values::{self, Reuses};
 use super::{Inputs, Survey};
 use crate::posture::timing::{Timing, Timings};
 use node_domain::guard::Severity;
-use node_domain::ids::{EnvironmentName, SecretId};
+use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
 use node_domain::state::Environment;
-use std::collections::HashMap;
-
-/// Exposed versions by secret, each with how it was exposed.
-type Exposures = HashMap<SecretId, Vec<(u64, String)>>;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let Inputs { viewer, scope, .. } = inputs;
     if !Kind::all().any(|kind| kind.is_of_secret() && scope.wants(kind)) {
         return;
     }
-    let (exposures, reuses) = (exposures(inputs, survey), Reuses::of(inputs));
+    if let Some(why) = viewer.state().exposure_gap().filter(|_| scope.wants(Kind::Exposed)) {
+        survey.skip(format!("some exposures, because {why}"));
+    }
+    let reuses = Reuses::of(inputs);
     for home in
         viewer.state().environments().filter(|home| scope.environment.as_ref().is_none_or(|only| *only == home.about.name))
     {
@@ -29,7 +28,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
         } else if viewer.may_list(name) {
             survey.checked.push(format!("secrets of {name}"));
             note_missing_permissions(inputs, name, survey);
-            check_environment(inputs, home, (&exposures, &reuses), survey);
+            check_environment(inputs, home, &reuses, survey);
         } else {
             survey.skip_in(name, "secrets that you may not list");
         }
@@ -55,12 +54,7 @@ fn note_missing_permissions(Inputs { viewer, scope, .. }: &Inputs<'_>, name: &En
     gaps.into_iter().filter(|(is_missing, _)| *is_missing).for_each(|(_, what)| survey.skip_in(name, what));
 }
 
-fn check_environment(
-    inputs: &Inputs<'_>,
-    home: &Environment,
-    (exposures, reuses): (&Exposures, &Reuses<'_>),
-    survey: &mut Survey,
-) {
+fn check_environment(inputs: &Inputs<'_>, home: &Environment, reuses: &Reuses<'_>, survey: &mut Survey) {
     let Inputs { viewer, scope, usage } = inputs;
     let (state, environment, now) = (viewer.state(), &home.about.name, viewer.now);
     let mut timings = Timings::new(state, &viewer.dates, environment, now);
@@ -69,8 +63,9 @@ fn check_environment(
         let (subject, may) =
             (Subject { state, environment, secret, version }, |can| viewer.may(can, Some(environment), secret.path.as_str()));
         survey.secrets_checked += 1;
-        let exposed = exposures.get(&secret.id).filter(|_| may(Capability::Audit) || may(Capability::Update));
-        survey.findings.extend(exposed.and_then(|versions| subject.exposed(versions)));
+        survey
+            .findings
+            .extend(subject.exposed(|| may(Capability::Audit)).filter(|_| may(Capability::Audit) || may(Capability::Update)));
         let timing =
             Some(timings.of(secret)).filter(|timing| !matches!(timing, Timing::Undated) || scope.wants(Kind::NoRotation));
         survey.findings.extend(subject.stuck(now).or_else(|| subject.by_timing(timing?, now)));
@@ -93,26 +88,4 @@ fn check_environment(
             }
         }
     }
-}
-
-/// What scans have found, and what was read under break-glass grants that have ended.
-fn exposures(inputs: &Inputs<'_>, survey: &mut Survey) -> Exposures {
-    let (state, mut exposures) = (inputs.viewer.state(), Exposures::new());
-    if !inputs.scope.wants(Kind::Exposed) {
-        return exposures;
-    }
-    match inputs.usage.leaks() {
-        Ok(leaks) => exposures.extend(leaks.into_iter().map(|(secret, versions)| {
-            (secret, versions.into_iter().map(|version| (version, "a scan has found it".to_owned())).collect())
-        })),
-        Err(why) => survey.skip(format!("leaks that scans have found, because {why}")),
-    }
-    let known = &state.areas().break_glass;
-    for incident in known.incidents().filter(|incident| incident.closure.is_some() && state.open_exposures(incident) > 0) {
-        for key in known.activity(incident.id()).iter().flat_map(|activity| &activity.unresolved) {
-            let how = format!("it was read under break-glass request {}", incident.id());
-            exposures.entry(key.secret).or_default().push((key.version, how));
-        }
-    }
-    exposures
 }

@@ -3,6 +3,7 @@
 use super::finding::{Finding, Kind, between};
 use crate::posture::deadline::Deadline;
 use crate::posture::timing::Timing;
+use node_domain::areas::exposures::ExposureCause;
 use node_domain::areas::posture::{Action, Stage, Target};
 use node_domain::decide::Trigger;
 use node_domain::guard::{AlertKind, Severity};
@@ -53,12 +54,26 @@ impl Subject<'_> {
         }
     }
 
-    pub(super) fn exposed(&self, versions: &[(u64, String)]) -> Option<Finding> {
-        let has_same_value = |old: &Version| old.reuse.is_some() && old.reuse == self.version.reuse;
-        let is_current = |number: u64| number == self.version.number || self.secret.version(number).is_some_and(has_same_value);
-        let (_, how) = versions.iter().find(|(number, _)| is_current(*number))?;
-        let (detail, fix) = (format!("its current value is exposed: {how}"), self.replacement(" --emergency --reason exposed"));
-        Some(self.with_rotation(self.finding(Kind::Exposed, Severity::Critical, detail, fix), Action::RotateExposed))
+    /// Only an auditor learns who has read it. A cycle does not rotate what a principal knows: they might get the new value too.
+    pub(super) fn exposed(&self, may_audit: impl FnOnce() -> bool) -> Option<Finding> {
+        let open = self.state.exposures_of(self.secret).into_iter().find(|exposed| exposed.sign_off.is_none())?;
+        let how = open
+            .cause
+            .describe(open.exposure.access, |name| if may_audit() { self.state.label(name) } else { "someone".to_owned() });
+        let (severity, flags) = match open.cause {
+            ExposureCause::Leaver(_) => (Severity::Warning, ""),
+            _ => (Severity::Critical, " --emergency --reason exposed"),
+        };
+        let found =
+            self.finding(Kind::Exposed, severity, format!("its current value is exposed: {how}"), self.replacement(flags));
+        Some(match open.cause {
+            // A value that is kept on purpose may encrypt data, so the usual end is a sign-off.
+            ExposureCause::Leaver(_) if found.needs.is_empty() && !self.may_replace(Trigger::Schedule) => {
+                found.needs("a decision, because it is pinned: `holdfast exposure sign-off` keeps it")
+            }
+            ExposureCause::Leaver(_) | ExposureCause::Compromised(_) => found,
+            ExposureCause::Leak | ExposureCause::BreakGlass(_) => self.with_rotation(found, Action::RotateExposed),
+        })
     }
 
     pub(super) fn stuck(&self, now: Stamp) -> Option<Finding> {

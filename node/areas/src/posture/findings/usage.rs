@@ -6,7 +6,7 @@ use node_domain::ids::{Accessor, SecretId, Stamp};
 use node_domain::operation::Operation;
 use proto_record::leaf::Outcome;
 use std::cell::OnceCell;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use storage::journal::JournalError;
 use storage::journal_index::Wanted;
 
@@ -43,17 +43,6 @@ impl<'a> Usage<'a> {
     /// A token is also in use while it has a lease, or a descendant that is new or in use: those would end with it.
     pub(in crate::posture) fn is_in_use(&self, token: &Accessor) -> Result<bool, &'static str> {
         Ok(self.used()?.tokens.contains(token))
-    }
-
-    /// The versions that a scan has found, by secret.
-    pub(super) fn leaks(&self) -> Result<HashMap<SecretId, Vec<u64>>, &'static str> {
-        let wanted = Wanted { operation: Some(Operation::ScanLeak as u16), outcome: Some(Outcome::Done), ..Wanted::default() };
-        let (index, mut leaks) = (&self.engine.index, HashMap::<SecretId, Vec<u64>>::new());
-        let from = index.first_since(0).map_err(unreadable)?;
-        index
-            .count(&wanted, from, |deed, _| leaks.entry(SecretId(deed.secret)).or_default().push(deed.version))
-            .map_err(unreadable)?;
-        Ok(leaks)
     }
 
     fn used(&self) -> Result<&Used, &'static str> {

@@ -55,6 +55,8 @@ words! {
         Rotated "rotated",
         /// A person has replaced it, or destroyed it before the review.
         Replaced "replaced",
+        /// A person has accepted that it stays in use.
+        SignedOff "signed-off",
     }
 }
 
@@ -115,10 +117,10 @@ pub struct Usage {
 }
 
 impl ExposureState {
-    /// Whether the exposed value is out of use.
+    /// Whether nothing remains to be done.
     #[must_use]
     pub fn is_final(self) -> bool {
-        matches!(self, ExposureState::Rotated | ExposureState::Replaced)
+        matches!(self, ExposureState::Rotated | ExposureState::Replaced | ExposureState::SignedOff)
     }
 }
 

@@ -9,6 +9,7 @@ use crate::areas::audit_streams::AuditStreamsEvent;
 use crate::areas::break_glass::{BreakGlassEvent, Step};
 use crate::areas::credentials::CredentialsEvent;
 use crate::areas::entities::EntitiesEvent;
+use crate::areas::exposures::{Access, ExposureCause, ExposuresEvent, VersionId};
 use crate::areas::leases::LeasesEvent;
 use crate::areas::lockout::LockoutEvent;
 use crate::areas::offboarding::OffboardingEvent;
@@ -21,7 +22,7 @@ use crate::areas::protection::ProtectionEvent;
 use crate::areas::scan::ScanEvent;
 use crate::areas::ssh::SshEvent;
 use crate::areas::transit::TransitEvent;
-use crate::operation::{Effect, Operation};
+use crate::operation::{Effect, MAINTENANCE_LEVEL, Operation};
 
 impl Restore<'_> {
     pub(super) fn of_area(&self, event: &AreaEvent) -> AfterRestore<AreaEvent> {
@@ -35,7 +36,10 @@ impl Restore<'_> {
             A::Offboarding(event) => self.of_offboarding(event).map(A::Offboarding),
             A::Stores(event) => self.of_stores(event).map(A::Stores),
             A::Scan(event) => of_scan(event).map(A::Scan),
-            A::BreakGlass(event) => of_break_glass(event).map(A::BreakGlass),
+            A::BreakGlass(event) => {
+                self.exposed_by_grant(event).map_or_else(|| of_break_glass(event).map(A::BreakGlass), Reapply)
+            }
+            A::Exposures(event) => self.of_exposures(event).map(A::Exposures),
             A::Pipelines(event) => of_pipelines(event).map(A::Pipelines),
             A::AuditStreams(event) => of_audit_streams(event).map(A::AuditStreams),
             A::Posture(event) => of_posture(event).map(A::Posture),
@@ -112,6 +116,28 @@ impl Restore<'_> {
         let EntitiesEvent::Changed { operation, .. } = event;
         let otherwise = if operation.effect() == Effect::Progress { Ignore } else { Review };
         self.narrowed_entities(event).map_or(otherwise, Reapply)
+    }
+
+    /// A restore can bring back a value that was exposed, and replaced since.
+    fn of_exposures(&self, event: &ExposuresEvent) -> AfterRestore<ExposuresEvent> {
+        use ExposuresEvent as E;
+        match event {
+            E::Opened { .. } => reapply_if(self.current.members().level() >= MAINTENANCE_LEVEL, event, Review),
+            E::SignedOff { .. } | E::AccountSignedOff { .. } => Lost,
+            E::Searched { .. } | E::Noted { .. } | E::Advanced { .. } | E::Pruned { .. } => Ignore,
+        }
+    }
+
+    /// The request is lost, but the record of its clean-up names what it exposed.
+    fn exposed_by_grant(&self, event: &BreakGlassEvent) -> Option<Revocation<AreaEvent>> {
+        let BreakGlassEvent::Stepped { id, step, .. } = event else { return None };
+        let Step::CleanedUp { exposures, .. } = &**step else { return None };
+        let (state, cause) = (self.current, ExposureCause::BreakGlass(*id));
+        let read = exposures.iter().map(|(key, _)| VersionId { secret: key.secret, number: key.version });
+        let new = read.filter(|version| state.values_of(*version).iter().any(|value| !state.is_exposed_by(*value, &cause)));
+        let versions: Vec<_> = new.map(|version| (version, Access::Read)).collect();
+        (!versions.is_empty() && state.members().level() >= MAINTENANCE_LEVEL)
+            .then_some(Revocation { event: AreaEvent::Exposures(ExposuresEvent::Opened { cause, versions }), is_whole: false })
     }
 
     fn of_offboarding(&self, event: &OffboardingEvent) -> AfterRestore<OffboardingEvent> {

@@ -6,6 +6,7 @@ mod audit_streams;
 pub(crate) mod break_glass;
 pub(super) mod credentials;
 mod entities;
+mod exposures;
 mod leases;
 mod lockout;
 mod offboarding;

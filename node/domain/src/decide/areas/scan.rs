@@ -1,6 +1,7 @@
 //! Who may export the index of stored values, report matches, and consent to the indexing of guessable values.
 
 use crate::areas::AreaEvent;
+use crate::areas::exposures::{Access, ExposureCause, VersionId};
 use crate::areas::scan::{Consent, ScanCommand, ScanEvent, ScanUpkeep, Scope};
 use crate::decide::{Answer, Context, Decided, Desk, alert, quota};
 use crate::event::Event;
@@ -95,7 +96,9 @@ fn record_leak(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath
     let text = format!("a scan by {} found the value of {path} v{version} in {environment}: {advice}", desk.token.principal);
     let raised = alert(desk.state, AlertKind::Leak, severity, &format!("{environment}:{path} v{version}"), text);
     let found = ScanEvent::LeakFound { environment: environment.clone(), path: path.clone(), secret: secret.id, version };
-    Ok((std::iter::once(event(found)).chain(raised).collect(), Answer::Done))
+    let versions = vec![(VersionId { secret: secret.id, number: version }, Access::Read)];
+    let opened = super::exposures::opened(desk.state, ExposureCause::Leak, versions);
+    Ok((std::iter::once(event(found)).chain(raised).chain(opened).collect(), Answer::Done))
 }
 
 fn event(event: ScanEvent) -> Event {

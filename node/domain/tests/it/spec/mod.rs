@@ -13,6 +13,7 @@ mod disclosure;
 mod effects;
 mod environment_deletion;
 mod environments;
+mod exposures;
 mod founding;
 pub(crate) mod guard;
 mod hiding;
@@ -78,4 +79,5 @@ const AREAS: &[matrix::OfArea] = &[
     identity::lockout::of_operation,
     vault_actions::of_operation,
     people::of_operation,
+    exposures::of_operation,
 ];

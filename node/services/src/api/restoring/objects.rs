@@ -112,6 +112,7 @@ fn of_area(row: &AreaRow) -> Reported {
         | AreaRow::Proofs(_)
         | AreaRow::Credentials(_)
         | AreaRow::People(_)
+        | AreaRow::Exposures(_)
         | AreaRow::Stores(StoresRow::Copy(..))
         | AreaRow::Pipelines(PipelinesRow::Run(_))
         | AreaRow::AuditStreams(AuditStreamsRow::CursorRecords(..))

@@ -1,13 +1,14 @@
 //! Tells the caller where a value remains after it is rotated or destroyed.
 
+use super::seen_by::Selected;
 use crate::request::{Caller, Done};
-use node_core::journal_index::Seen;
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::State;
 use node_domain::areas::stores::CopyState;
 use node_domain::decide::{ValueAt, ValueCopy};
 use node_domain::ids::EnvironmentName;
+use std::collections::BTreeSet;
 
 /// Copies that one answer names. Further ones are counted.
 const NAMED_MAX: usize = 1_000;
@@ -17,7 +18,7 @@ const NAMED_IN_ERROR_MAX: usize = 3;
 /// What a principal has read, with the state in which that was looked up.
 pub(super) struct Reads {
     pub(super) asked: Done,
-    pub(super) seen: Vec<Seen>,
+    pub(super) seen: BTreeSet<Selected>,
     /// Why `seen` may be incomplete.
     pub(super) gaps: Vec<String>,
 }
@@ -92,9 +93,9 @@ impl Reads {
     }
 
     fn values<'a>(&'a self, state: &'a State) -> impl Iterator<Item = ValueAt<'a>> {
-        self.seen.iter().filter_map(|seen| {
-            let secret = state.environment(&seen.environment).ok()?.secret_by_id(seen.secret)?;
-            Some(ValueAt { environment: &seen.environment, secret, version: seen.version })
+        self.seen.iter().filter_map(|(environment, secret, version)| {
+            let secret = state.environment(environment).ok()?.secret_by_id(*secret)?;
+            Some(ValueAt { environment, secret, version: *version })
         })
     }
 }

@@ -4,21 +4,20 @@ pub(crate) mod connections;
 pub(crate) mod copies;
 mod emergencies;
 pub(crate) mod schedules;
+mod seen_by;
 mod statuses;
 pub(crate) mod warnings;
 
 pub use connections::ConnectionsService;
 pub(crate) use schedules::SchedulesService;
 
-use crate::api::audit::coverage::{self, Reach};
-use crate::api::{convert, people};
+use crate::api::convert;
 use crate::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use crate::rotation::waits_for;
 use copies::Reads;
-use node_core::journal_index;
 use node_core::status::Refused;
 use node_domain::decide::{Trigger, ValueAt};
-use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
+use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::{Asking, Capability};
 use node_domain::rotation::{Phase, RotationCommand};
@@ -49,6 +48,9 @@ impl RotationsService {
         let parse = async || {
             self.0.check_known(caller).await?;
             let (environment, _) = self.0.environment(caller, &message.environment).await?;
+            if message.offboarding && (message.seen_by.is_empty() || message.emergency) {
+                return Err(Rejection::invalid("offboarding needs seen_by, and cannot be an emergency"));
+            }
             convert::check_count("paths", message.paths.len(), limits::ROTATE_NOW_MAX)?;
             let paths = message.paths.iter().map(|path| convert::path(path)).collect::<Result<BTreeSet<_>, _>>()?;
             let kind = convert::optional(&message.r#type, SecretType::parse)?;
@@ -64,11 +66,9 @@ impl RotationsService {
                 Err(rejection) => return Ok((Err(rejection), None)),
             }
         }
-        let reads = if message.seen_by.is_empty() { None } else { Some(self.seen_by(caller, message).await?) };
-        if let Some(Reads { asked, seen, .. }) = &reads {
-            let home = asked.view.state.environment(&environment)?;
-            let here = seen.iter().filter(|seen| seen.environment == environment);
-            paths.extend(here.filter_map(|seen| home.secret_by_id(seen.secret)).map(|secret| secret.path.clone()));
+        let reads = if message.seen_by.is_empty() { None } else { Some(seen_by::select(&self.0, caller, message).await?) };
+        if let Some(reads) = &reads {
+            paths.extend(seen_by::paths(reads, &environment, message)?);
         }
         if paths.is_empty() || paths.len() > limits::ROTATE_NOW_MAX {
             let (found, most) = (paths.len(), limits::ROTATE_NOW_MAX);
@@ -96,26 +96,6 @@ impl RotationsService {
         // One more than can be asked for says enough.
         let paths = fitting.map(|secret| secret.path.clone()).filter(may).take(limits::ROTATE_NOW_MAX + 1);
         Ok(paths.collect())
-    }
-
-    /// What a person has read. That is a question to the journal, and stands there as one.
-    async fn seen_by(&self, caller: &Caller, message: &v1::RotateNowRequest) -> Result<Reads, Refused> {
-        let reader: String = message.seen_by.chars().take(limits::QUOTE_BYTES_MAX).collect();
-        let caller = caller.again().doing(Operation::AuditQuery);
-        let command = Command::Audit { operation: caller.operation, subject: format!("what {reader} has read") };
-        let asked = self.0.submit(&caller, message, Ok(command)).await?;
-        // Archived reads are not counted. They are reported as a gap, and the later ones are rotated all the same.
-        let since = journal_index::countable(&self.0.engine, Stamp(message.from_ms.saturating_mul(1000)));
-        let logins = people::logins(&self.0, &caller, &asked.view.state, &message.seen_by, Reach::Archive).await?;
-        let mut seen = Vec::new();
-        for login in &logins {
-            let of_login = journal_index::seen_by(&self.0.engine, login, since).await;
-            seen.extend(of_login.map_err(|why| Refused::unavailable(why.to_string()))?);
-        }
-        let mut covered = coverage::of_period(&self.0, message.from_ms, 0, Reach::Disk).await?;
-        covered.gaps.extend(people::duplicate_gaps(&asked.view.state, &logins));
-        let gaps = covered.gaps.iter().map(|gap| format!("{reader} may have read more: {}", gap.text)).collect();
-        Ok(Reads { asked, seen, gaps })
     }
 
     /// The rotation of one secret after somebody did something about it.

@@ -1,15 +1,12 @@
-//! The secrets that a person has read, and their rotation.
+//! The secrets that a person has read.
 
 use std::collections::BTreeSet;
 
 use proto_client::{Client, v1};
-use proto_text::shell_word;
 
-use super::report::Step;
 use crate::{
     exit::{Doing, Exit},
     output::people::Names,
-    settings::Session,
 };
 
 /// What the audit log says.
@@ -17,8 +14,6 @@ use crate::{
 pub(super) struct Reads {
     /// Each with the principal that read it.
     pub(super) secrets: Vec<(String, v1::SeenSecret)>,
-    /// Each environment in which they have read, with a name that selects those reads.
-    pub(super) places: BTreeSet<(String, String)>,
     pub(super) names: Names,
     /// Reads before this time are no longer indexed; 0 if all are.
     pub(super) counted_from_ms: u64,
@@ -66,45 +61,10 @@ impl Reads {
             (all, next) => *all = next,
         }
         for secret in seen.secrets {
-            self.places.insert((secret.environment.clone(), asked.to_owned()));
             // A node of an earlier release does not name the login.
             let reader = if secret.principal.is_empty() { asked.to_owned() } else { secret.principal.clone() };
             self.secrets.push((reader, secret));
         }
-    }
-
-    pub(super) async fn rotate(&self, session: &Session, client: &Client, name: &str) -> Vec<Step> {
-        let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed("rotate", "secrets", why)).collect();
-        if self.counted_from_ms > 0 {
-            let why = format!(
-                "their reads are not counted: find them with `holdfast audit query --actor {}`, and rotate those secrets",
-                shell_word(name)
-            );
-            steps.push(Step::failed("rotate", "secrets in archived audit records", why));
-        }
-        for (environment, principal) in &self.places {
-            let request = v1::RotateNowRequest {
-                environment: environment.clone(),
-                seen_by: principal.clone(),
-                replaceable_only: true,
-                reason: format!("offboarding of {name}"),
-                ..Default::default()
-            };
-            let place = |path: &str| format!("{environment}:{path}");
-            match client.rotations().now(request).await.doing(|| format!("rotate secrets of {environment}")) {
-                Ok(answer) => {
-                    answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-                    steps.extend(answer.paths.iter().map(|path| Step::done("rotate", &place(path))));
-                    steps
-                        .extend(answer.refused.iter().map(|refused| Step::failed("rotate", &place(&refused.path), &refused.why)));
-                }
-                Err(failure) => steps.push(Step::failed("rotate", &place("*"), failure.why())),
-            }
-        }
-        // A secret that two of the person's logins have read may be refused the second time, because it is being rotated.
-        let mut listed = BTreeSet::new();
-        steps.retain(|step| listed.insert(step.item.clone()));
-        steps
     }
 }
 

@@ -5,8 +5,9 @@ use std::io::{self, Write};
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::reads::Reads;
+use super::{checklist::Checklist, reads::Reads};
 use crate::{
+    commands::exposure,
     exit::Failure,
     output::{coverage, people, table, time},
     settings::Session,
@@ -18,6 +19,7 @@ pub(super) struct Report {
     /// As it is after the steps.
     pub(super) inventory: v1::OffboardingInventory,
     pub(super) reads: Reads,
+    pub(super) checklist: Checklist,
     pub(super) steps: Vec<Step>,
     /// Other names under which the person may have received values.
     pub(super) other_readers: Vec<String>,
@@ -37,6 +39,10 @@ impl Step {
 
     pub(super) fn failed(action: &'static str, item: &str, why: impl Into<String>) -> Step {
         Step { action, item: item.to_owned(), error: Some(why.into()) }
+    }
+
+    pub(super) fn of<T>(action: &'static str, item: &str, result: Result<T, Failure>) -> Step {
+        Step { action, item: item.to_owned(), error: result.err().map(|failure| failure.why().to_owned()) }
     }
 
     fn row(&self) -> [String; 3] {
@@ -65,25 +71,34 @@ impl Report {
                 "reads as {reader} are not included. If {name} could see them, run `holdfast offboard {reader} --rotate`"
             ));
         }
-        if let Some(why) = &self.reads.error {
+        if let Some(why) = self.reads.error.as_ref().or(self.checklist.error.as_ref()) {
             out.warn(&format!("cannot list what {name} has read: {why}"));
         }
-        for gap in self.reads.coverage.iter().flat_map(|covered| &covered.gaps) {
-            out.warn(&format!("the list of reads is incomplete: {}", gap.text));
-        }
+        exposure::warn_of_gaps(session, &self.checklist.list);
         if self.inventory.items.iter().any(|item| !item.actions.is_empty()) {
             out.note("to act on the items, add --revoke, --pause or --transfer-to; --only and --exclude select some of them");
         }
-        if !self.reads.secrets.is_empty() && !self.steps.iter().any(|step| step.action == "rotate") {
-            out.note(&format!("`holdfast offboard {word} --rotate` rotates what they have read. Without a grace period:"));
-            for (environment, principal) in &self.reads.places {
+        if self.checklist.open().next().is_some() && !self.steps.iter().any(|step| step.action == "rotate") {
+            out.note(&format!(
+                "`holdfast offboard {word} --rotate` rotates what they know, and --sign-off accepts it. Without a grace period:"
+            ));
+            for (environment, principal) in self.checklist.places() {
                 out.note(&format!(
                     "  holdfast rotate now --seen-by {principal} -e {environment} --emergency --reason offboarding"
                 ));
             }
         }
+        if self.is_complete() {
+            out.note(&format!("the offboarding of {name} is complete: no item or secret is open"));
+        }
         out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {word}` shows these"));
         Ok(())
+    }
+
+    fn is_complete(&self) -> bool {
+        let Checklist { list, error } = &self.checklist;
+        let is_covered = error.is_none() && list.coverage.iter().all(|covered| covered.gaps.is_empty());
+        is_covered && self.inventory.remaining.is_empty() && self.checklist.open().next().is_none()
     }
 
     fn tables(&self, out: &mut dyn Write) -> io::Result<()> {
@@ -103,6 +118,10 @@ impl Report {
             writeln!(out, "no login, credential or object is listed for {}", self.inventory.name)?;
         } else {
             table::rows(out, &["ITEM", "STATE", "ACTIONS", "DETAIL"], self.inventory.items.iter().map(item))?;
+        }
+        if !self.checklist.list.exposures.is_empty() {
+            writeln!(out)?;
+            exposure::rows(out, &self.checklist.list.exposures)?;
         }
         if self.reads.secrets.is_empty() {
             return Ok(());
@@ -137,6 +156,8 @@ impl Report {
             "reads": self.reads.secrets.iter().map(read).collect::<Vec<_>>(),
             "reads_counted_from": time::utc(self.reads.counted_from_ms),
             "reads_coverage": coverage::document(self.reads.coverage.as_ref()),
+            "exposures": self.checklist.list.exposures.iter().map(exposure::document).collect::<Vec<_>>(),
+            "complete": self.is_complete(),
             "reads_error": self.reads.error,
             "other_readers": self.other_readers,
         });

@@ -130,6 +130,7 @@ impl Now {
             emergency: self.emergency,
             reason: self.reason.unwrap_or_default(),
             replaceable_only: false,
+            offboarding: false,
         })
     }
 }

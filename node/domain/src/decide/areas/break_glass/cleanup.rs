@@ -6,6 +6,7 @@ use super::{alerts, one_line, stepped};
 use crate::areas::break_glass::{
     BreakGlassUpkeep, Closure, Ending, Exposure, ExposureKey, ExposureState, Incident, RequestKind, Step,
 };
+use crate::areas::exposures::ExposureCause;
 use crate::decide::{Answer, Context, Decided, Desk, FOUNDER, Trigger};
 use crate::event::Event;
 use crate::guard::Severity;
@@ -142,6 +143,10 @@ fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exp
         });
         let done = if newest.created_by.as_str() == FOUNDER { ExposureState::Rotated } else { ExposureState::Replaced };
         return Some((if is_in_grace { ExposureState::Rotating } else { done }, None));
+    }
+    let cause = ExposureCause::BreakGlass(incident.id());
+    if state.exposures_of(secret).iter().any(|exposed| *exposed.cause == cause && exposed.sign_off.is_some()) {
+        return Some((ExposureState::SignedOff, None));
     }
     let is_replacing = run.is_some_and(|run| !run.is_finished() && !run.is_given_up && run.beginning.from == secret.newest);
     if is_replacing || home.wishes.contains_key(&secret.id) {

@@ -96,7 +96,7 @@ fn check_status(desk: &Desk<'_>, incident: &Incident, allowed: &[Status]) -> Res
 }
 
 /// A text of one line. It appears in signed texts, alerts and terminals, so nothing in it may hide or fake other lines.
-fn one_line(what: &str, text: &str) -> Result<String, Rejection> {
+pub(super) fn one_line(what: &str, text: &str) -> Result<String, Rejection> {
     let text = text.trim();
     if text.len() > limits::TEXT_BYTES_MAX {
         return Err(Rejection::invalid(format!("the {what} is longer than {} bytes", limits::TEXT_BYTES_MAX)));

@@ -92,7 +92,7 @@ fn events() -> Vec<(String, BreakGlassEvent)> {
     use BreakGlassEvent as E;
     let subject = || "subject".to_owned();
     let stepped = |step| E::Stepped { subject: subject(), id: 57, step: Box::new(step) };
-    let exposures = ExposureState::ALL.iter().map(|state| (key(), *state)).collect();
+    let exposures = ExposureState::ALL[..5].iter().map(|state| (key(), *state)).collect();
     let fixed = [
         ("ProfilePut", E::ProfilePut { subject: subject(), profile: full_profile() }),
         ("ProfileDeleted", E::ProfileDeleted { subject: subject(), name: name("db") }),

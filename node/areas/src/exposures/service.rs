@@ -1,0 +1,90 @@
+//! The gRPC service `Exposures`.
+
+use super::{listing, settled};
+use node_domain::areas::AreaCommand;
+use node_domain::areas::exposures::{ExposureCause, ExposuresCommand};
+use node_domain::ids::{EnvironmentName, PrincipalName, Stamp};
+use node_domain::operation::Operation;
+use node_domain::{Command, Rejection, limits};
+use node_services::api::audit::coverage::{self, Reach};
+use node_services::api::audit::offloaded;
+use node_services::api::{convert, known_values, people};
+use node_services::request::{Call, Reply, ServiceContext, served};
+use proto::v1;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+const PAGE_SIZE: usize = 5_000;
+
+pub(super) struct ExposuresService(pub(super) Arc<ServiceContext>);
+
+served! {
+    exposures_server::Exposures for ExposuresService {
+        list(v1::ListExposuresRequest) -> v1::ListExposuresResponse;
+        sign_off(v1::SignOffExposureRequest) -> v1::SignOffResponse;
+        sign_off_account(v1::SignOffAccountRequest) -> v1::SignOffResponse;
+    }
+}
+
+impl ExposuresService {
+    async fn list(&self, call: Call<v1::ListExposuresRequest>) -> Reply<v1::ListExposuresResponse> {
+        let (caller, message) = self.0.receive(call, Operation::AuditSeen);
+        let subject: String = message.person.chars().take(limits::QUOTE_BYTES_MAX).collect();
+        let done = self.0.submit(&caller, &message, Ok(Command::Audit { operation: caller.operation, subject })).await?;
+        if !message.environment.is_empty() {
+            done.view.state.environment(&convert::environment(&message.environment)?)?;
+        }
+        let view = settled(&self.0).await;
+        let (mut exposures, covered) = if message.person.is_empty() {
+            let mut covered = v1::Coverage { complete: true, to_ms: view.state.stamp().as_ms(), ..Default::default() };
+            if let Some(why) = view.state.exposure_gap() {
+                let gap = v1::CoverageGap { kind: "missing".to_owned(), text: why.to_owned(), ..Default::default() };
+                coverage::add_gap(&mut covered, gap);
+            }
+            (offloaded(move || Ok(listing::current(&view.state))).await?, covered)
+        } else {
+            let logins = people::logins(&self.0, &caller, &view.state, &message.person, Reach::Archive).await?;
+            let (covered, mut known) = (known_values::covered(&self.0, &logins, 0).await?, BTreeMap::new());
+            for login in &logins {
+                known.insert(login.clone(), known_values::of(&self.0, login, Stamp(0)).await?);
+            }
+            (offloaded(move || Ok(listing::checklist(&view.state, &known))).await?, covered)
+        };
+        exposures.retain(|entry| message.environment.is_empty() || entry.environment == message.environment);
+        let omitted = exposures.len().saturating_sub(PAGE_SIZE) as u64;
+        exposures.truncate(PAGE_SIZE);
+        Ok(v1::ListExposuresResponse { exposures, omitted, coverage: Some(covered), index: done.index })
+    }
+
+    async fn sign_off(&self, call: Call<v1::SignOffExposureRequest>) -> Reply<v1::SignOffResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::ExposureSignOff);
+        let done = self.0.submit(&caller, &message, of_secret(&message).map(command)).await?;
+        Ok(v1::SignOffResponse { index: done.index })
+    }
+
+    async fn sign_off_account(&self, call: Call<v1::SignOffAccountRequest>) -> Reply<v1::SignOffResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::AccountSignOff);
+        let done = self.0.submit(&caller, &message, of_account(&message).map(command)).await?;
+        Ok(v1::SignOffResponse { index: done.index })
+    }
+}
+
+fn of_secret(message: &v1::SignOffExposureRequest) -> Result<ExposuresCommand, Rejection> {
+    Ok(ExposuresCommand::SignOff {
+        environment: EnvironmentName::parse(&message.environment)?,
+        path: convert::path(&message.path)?,
+        version: Some(message.version).filter(|version| *version > 0),
+        causes: message.causes.iter().map(|cause| ExposureCause::parse(cause)).collect::<Result<_, _>>()?,
+        reason: message.reason.clone(),
+    })
+}
+
+fn of_account(message: &v1::SignOffAccountRequest) -> Result<ExposuresCommand, Rejection> {
+    let account = PrincipalName::parse(&message.name)?;
+    let leavers = message.principals.iter().map(|name| PrincipalName::parse(name)).collect::<Result<Vec<_>, _>>()?;
+    Ok(ExposuresCommand::SignOffAccount { account, leavers, reason: message.reason.clone() })
+}
+
+fn command(command: ExposuresCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::Exposures(command)))
+}

@@ -1,0 +1,93 @@
+//! The leader's task: it records what leavers know, summarizes records before they are archived, and makes room.
+
+use super::summary;
+use crate::feature::FeatureContext;
+use node_core::engine::View;
+use node_core::status::Refused;
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::exposures::{BATCH_SIZE, ExposureCause, ExposuresUpkeep, HOLDERS_MAX};
+use node_domain::ids::Stamp;
+use node_domain::operation::MAINTENANCE_LEVEL;
+use node_services::api::audit::offloaded;
+use node_services::api::known_values;
+use node_services::request::{Reply, ServiceContext};
+use node_services::tasks::periodic;
+use proto_time::Backoff;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const PERIOD: Duration = Duration::from_secs(1);
+const RETRY: Backoff = Backoff::from_millis(1_000, 60_000);
+/// How often unread segments are tried again, and old values are pruned.
+const MAINTENANCE_PERIOD: Duration = Duration::from_secs(600);
+/// With fewer rows, replaced values are remembered too, because a restore from a snapshot can bring them back.
+const PRUNE_FROM_ROWS: usize = HOLDERS_MAX / 4;
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(4);
+const SETTLE_POLL: Duration = Duration::from_millis(25);
+
+pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext) {
+    let (mut pause, mut backoff, mut next_maintenance) = (PERIOD, RETRY, Instant::now());
+    loop {
+        sleep(std::mem::replace(&mut pause, PERIOD)).await;
+        if !replica.leads() || services.view().state.members().level() < MAINTENANCE_LEVEL {
+            continue;
+        }
+        let mut outcome = search_leavers(&services).await;
+        if next_maintenance <= Instant::now() {
+            next_maintenance = Instant::now() + MAINTENANCE_PERIOD;
+            outcome = outcome.and(prune(&services).await).and(summary::retry_unread(&services).await);
+        }
+        match outcome.and(summary::advance(&services).await) {
+            Ok(true) => (pause, backoff) = (Duration::ZERO, RETRY),
+            Ok(false) => backoff = RETRY,
+            Err(why) => {
+                tracing::warn!(%why, "the audit log could not be searched for exposures; it will be retried");
+                pause = backoff.next_delay();
+            }
+        }
+    }
+}
+
+/// The newest view, after a short wait for the exposures of someone who has just left. `State::exposure_gap` says if they are missing.
+pub(crate) async fn settled(services: &ServiceContext) -> Arc<View> {
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    loop {
+        let view = services.view();
+        if view.state.areas().exposures.pending().next().is_none() || deadline <= Instant::now() {
+            return view;
+        }
+        sleep(SETTLE_POLL).await;
+    }
+}
+
+pub(super) async fn submit(services: &ServiceContext, step: ExposuresUpkeep) -> Reply<()> {
+    periodic::submit(&services.engine, "exposures", AreaUpkeep::Exposures(step)).await.map_err(Refused::unavailable)
+}
+
+async fn search_leavers(services: &ServiceContext) -> Reply<()> {
+    let pending: Vec<_> = services.view().state.areas().exposures.pending().map(|(name, left)| (name.clone(), left)).collect();
+    for (leaver, left) in pending {
+        let known = known_values::of(services, &leaver, Stamp(0)).await?;
+        let mut rest = known_values::to_record(&services.view().state, &known, &ExposureCause::Leaver(leaver.clone()));
+        let mut is_last = false;
+        while !is_last {
+            let versions = rest.split_off(rest.len().saturating_sub(BATCH_SIZE));
+            is_last = rest.is_empty();
+            submit(services, ExposuresUpkeep::Found { leaver: leaver.clone(), left, versions, is_last }).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn prune(services: &ServiceContext) -> Reply<()> {
+    let view = services.view();
+    if view.state.areas().exposures.value_rows() < PRUNE_FROM_ROWS {
+        return Ok(());
+    }
+    let secrets = offloaded(move || Ok(Vec::from_iter(view.state.prunable_exposures()))).await?;
+    for batch in secrets.chunks(BATCH_SIZE) {
+        submit(services, ExposuresUpkeep::Prune { secrets: batch.to_vec() }).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,180 @@
+//! Values, who knows them, and why that matters.
+
+use crate::ids::{PrincipalName, Revision, SecretId, Stamp};
+use crate::operation::Operation;
+use crate::rejection::Rejection;
+use crate::secret::Version;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// One value of one secret, in whichever versions it appears. Records name a [`VersionId`] instead, so that they contain no fingerprint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct ValueId {
+    pub secret: SecretId,
+    pub fingerprint: [u8; 16],
+}
+
+impl ValueId {
+    /// The value of a version. The earliest releases stored no fingerprint.
+    #[must_use]
+    pub fn of(secret: SecretId, version: &Version) -> ValueId {
+        ValueId { secret, fingerprint: version.reuse.unwrap_or(version.seal.value_id) }
+    }
+}
+
+/// One version of a secret, wherever the secret is moved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct VersionId {
+    // The detail of an audit record omits fields that are called `secret`.
+    #[serde(rename = "secret_id")]
+    pub secret: SecretId,
+    pub number: u64,
+}
+
+/// Stored for a value that was written again, copied or promoted.
+///
+/// Values that are merely equal are not linked. Otherwise a writer could confirm a guess by seeing their own secret listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lineage {
+    /// The same for all copies of the value.
+    pub origin: SecretId,
+    /// The first version with the value. With `last`, it identifies the value in records about versions that are no longer kept.
+    pub first: u64,
+    /// The last version with the value.
+    pub last: u64,
+}
+
+/// How someone came to know a value. For one who did both, the smaller is stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Access {
+    /// They read it, or had it sent somewhere.
+    Read,
+    /// Their client wrote it.
+    Entered,
+}
+
+impl Access {
+    /// What a successful record of this operation says about its actor. A rollback, move or promotion does not show them the value.
+    #[must_use]
+    pub fn of(operation: u16) -> Option<Access> {
+        match Operation::from_number(operation)? {
+            Operation::SecretRead | Operation::SecretForward => Some(Access::Read),
+            Operation::SecretPut | Operation::SecretPatch | Operation::SecretTransact => Some(Access::Entered),
+            _ => None,
+        }
+    }
+
+    /// The verb, in the past tense.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Access::Read => "read",
+            Access::Entered => "entered",
+        }
+    }
+}
+
+/// Who knows a value according to archived records.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Holder {
+    /// Any principal of this group may: there were too many to name.
+    Group(String),
+    /// This principal does.
+    Named(PrincipalName),
+}
+
+impl Holder {
+    /// The logins of one issuer form a group. So do all other names with a slash, and all names without one.
+    pub(crate) fn group_of(principal: &PrincipalName) -> Holder {
+        let mut parts = principal.as_str().split('/');
+        Holder::Group(match (parts.next(), parts.next()) {
+            (Some("jwt"), Some(issuer)) => format!("jwt/{issuer}"),
+            (_, Some(_)) => "/".to_owned(),
+            (_, None) => String::new(),
+        })
+    }
+}
+
+/// Why a value is exposed. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ExposureCause {
+    /// A scan has found it.
+    Leak,
+    /// It was read under this break-glass request.
+    BreakGlass(u64),
+    /// An emergency rotation was requested for what this principal knows.
+    Compromised(PrincipalName),
+    /// This principal was disabled, deleted or offboarded.
+    Leaver(PrincipalName),
+}
+
+impl ExposureCause {
+    /// Parses what `Display` writes.
+    ///
+    /// # Errors
+    /// When it is no cause.
+    pub fn parse(text: &str) -> Result<ExposureCause, Rejection> {
+        let invalid = || Rejection::invalid("a cause is leak, break-glass:ID, compromised:PRINCIPAL or leaver:PRINCIPAL");
+        match text.split_once(':') {
+            None if text == "leak" => Ok(Self::Leak),
+            Some(("break-glass", id)) => id.parse().map(Self::BreakGlass).map_err(|_| invalid()),
+            Some(("compromised", name)) => Ok(Self::Compromised(PrincipalName::parse(name)?)),
+            Some(("leaver", name)) => Ok(Self::Leaver(PrincipalName::parse(name)?)),
+            _ => Err(invalid()),
+        }
+    }
+
+    /// The principal that it names.
+    #[must_use]
+    pub fn principal(&self) -> Option<&PrincipalName> {
+        match self {
+            Self::Leak | Self::BreakGlass(_) => None,
+            Self::Compromised(name) | Self::Leaver(name) => Some(name),
+        }
+    }
+
+    /// A clause for people. `label` says how to show a principal.
+    pub fn describe(&self, access: Access, label: impl FnOnce(&PrincipalName) -> String) -> String {
+        let verb = access.word();
+        match self {
+            Self::Leak => "a scan has found it".to_owned(),
+            Self::BreakGlass(id) => format!("it was {verb} under break-glass request {id}"),
+            Self::Compromised(name) => format!("{} {verb} it, and was reported as compromised", label(name)),
+            Self::Leaver(name) => format!("{} {verb} it, and has left", label(name)),
+        }
+    }
+}
+
+impl fmt::Display for ExposureCause {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Leak => formatter.write_str("leak"),
+            Self::BreakGlass(id) => write!(formatter, "break-glass:{id}"),
+            Self::Compromised(name) => write!(formatter, "compromised:{name}"),
+            Self::Leaver(name) => write!(formatter, "leaver:{name}"),
+        }
+    }
+}
+
+/// That one value is exposed by one cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Exposure {
+    /// How the value became known.
+    pub access: Access,
+    /// When it was first recorded.
+    pub since: Stamp,
+    /// The record that reported it last. Only a later sign-off applies.
+    pub record: Revision,
+}
+
+/// The decision to keep using an exposed value in one secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct SignOff {
+    pub by: PrincipalName,
+    pub reason: String,
+    pub at: Stamp,
+    pub record: Revision,
+}

@@ -1,0 +1,211 @@
+//! An exposure follows its value until that is replaced or signed off.
+
+use super::break_glass::{self, by, create_user, disable, identity, logged_in};
+use super::*;
+use crate::golden::{assert_golden, hex};
+use matrix::samples::Sample;
+use matrix::ways::Way;
+use node_domain::areas::exposures::{self, Access, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, VersionId};
+use node_domain::areas::scan::ScanCommand;
+use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::identity::IdentityCommand;
+use node_domain::ids::{IdentityName, Revision, SecretId, Stamp};
+use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::{Command, Event};
+use proto_record::codec::{self, Kind};
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    let sample = match operation {
+        Operation::ExposureOpen => Sample::Beside(Box::new(given([added("live", 1)])), leak("live")),
+        Operation::ExposureIndex => Sample::Itself(upkeep(ExposuresUpkeep::Advance { through: Revision(1), is_unread: false })),
+        Operation::ExposureReport => Sample::Asked(report(Vec::new())),
+        Operation::ExposureSignOff => Sample::Asked(Box::new(|world| {
+            world.establish_all([leak("live")]);
+            sign_off("live", "it is public")(world)
+        })),
+        Operation::AccountSignOff => Sample::Asked(Box::new(|world| {
+            world.establish_all([put_policy("guests", vec![rule("list", "none")]), create_user("guest", &["guests"])]);
+            let (account, leavers) = (principal("guest"), vec![principal("root")]);
+            ask(AreaCommand::Exposures(ExposuresCommand::SignOffAccount { account, leavers, reason: "checked".into() }))(world)
+        })),
+        _ => return None,
+    };
+    Some((sample, Vec::new()))
+}
+
+fn upgraded() -> Fact {
+    members::all_understand(MAINTENANCE_LEVEL)
+}
+
+fn ask(command: AreaCommand) -> Request {
+    Box::new(|world| {
+        upgraded()(world);
+        Command::Area(Box::new(command))
+    })
+}
+
+fn upkeep(step: ExposuresUpkeep) -> Request {
+    Box::new(|world| {
+        upgraded()(world);
+        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Exposures(step))))
+    })
+}
+
+fn leak(at: &'static str) -> Request {
+    Box::new(move |world| {
+        let (environment, version) = (environment("production"), world.secret(at).newest);
+        ask(AreaCommand::Scan(ScanCommand::RecordLeak { environment, path: path(at), version, is_current: true }))(world)
+    })
+}
+
+fn report(versions: Vec<(VersionId, Access)>) -> Request {
+    ask(AreaCommand::Exposures(ExposuresCommand::Report { cause: ExposureCause::Compromised(principal("ana")), versions }))
+}
+
+fn sign_off(at: &str, reason: &str) -> Request {
+    let (environment, path, reason) = (environment("production"), path(at), reason.to_owned());
+    ask(AreaCommand::Exposures(ExposuresCommand::SignOff { environment, path, version: None, causes: Vec::new(), reason }))
+}
+
+fn first_version(world: &World, at: &str) -> VersionId {
+    VersionId { secret: world.secret(at).id, number: 1 }
+}
+
+/// The paths of the open exposures.
+fn open(world: &World) -> String {
+    let all = world.state.exposures(|_| true);
+    let open = all.iter().filter(|(place, exposed)| place.is_current() && exposed.sign_off.is_none());
+    open.map(|(place, _)| place.secret.path.as_str()).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn an_exposure_follows_its_value() {
+    let mut world = given([upgraded(), added("a", 1), done(copy("a", "early"))]);
+    let steps = [
+        (leak("a"), "a early"),
+        (put("a"), "early"),
+        (rename("early", "moved"), "moved"),
+        (rollback("a", 1), "a moved"),
+        (delete("a"), "moved"),
+        (undelete("a"), "a moved"),
+        (sign_off("moved", "it is public"), "a"),
+        (copy("moved", "late"), "a late"),
+        (leak("a"), "a moved late"),
+    ];
+    for (request, expected) in steps {
+        world = world.when("root", request).then_is_done();
+        assert_eq!(open(&world), expected);
+    }
+}
+
+#[test]
+fn a_read_of_a_version_that_is_no_longer_kept_exposes_its_copy() {
+    let mut world = given([upgraded(), added("a", 1), done(copy("a", "b"))]);
+    world.establish_all((0..12).map(|_| put("a")));
+    assert!(world.secret("a").version(1).is_none());
+    let read = vec![(first_version(&world, "a"), Access::Read)];
+    assert_eq!(open(&world.when("root", report(read)).then_is_done()), "b");
+}
+
+#[test]
+fn a_report_needs_update_and_a_sign_off_needs_governance_a_reason_and_another_person() {
+    let mut world = given([added("a", 1), granted("ana", "governance", "*"), granted("ben", "update", "*")]);
+    world.rule("auditor", None, "audit", "*", false);
+    let read = vec![(first_version(&world, "a"), Access::Read)];
+    let world = world.when("auditor", report(read.clone())).then_is_done();
+    assert_eq!(open(&world), "");
+    let mut world = world.when("root", report(read)).then_is_done();
+    for (who, reason, why) in [("ben", "ok", "may not"), ("ana", "ok", "another person"), ("root", " ", "needs a reason")] {
+        let asked = world.when(who, sign_off("a", reason));
+        assert!(asked.rejection().to_string().contains(why), "{}", asked.rejection());
+        world = asked.world;
+    }
+    assert_eq!(open(&world), "a");
+}
+
+#[test]
+fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_they_return() {
+    let mut world = given([added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))]);
+    world = world.and(logged_in("ana")).and(by("ana", read("a"))).and(done(disable("ana"))).and(upgraded());
+    let (leaver, left) = world.state.areas().exposures.pending().map(|(name, left)| (name.clone(), left)).next().unwrap();
+    let facts = vec![exposures::Fact::Known(first_version(&world, "a"), leaver.clone(), Access::Read)];
+    for step in [
+        ExposuresUpkeep::Found { leaver, left, versions: Vec::new(), is_last: true },
+        ExposuresUpkeep::Advance { through: left, is_unread: true },
+        ExposuresUpkeep::Note { facts, archived: Some(Revision(1)) },
+        ExposuresUpkeep::Advance { through: left, is_unread: false },
+    ] {
+        assert!(world.state.exposure_gap().is_some());
+        world = world.when("root", upkeep(step)).then_is_done();
+    }
+    assert_eq!((open(&world).as_str(), world.state.exposure_gap()), ("a", None));
+    let enable = identity(IdentityCommand::EnableUser { name: IdentityName::parse("ana").unwrap() });
+    assert_eq!(open(&world.when("root", enable).then_is_done()), "");
+}
+
+#[test]
+fn many_readers_become_a_group_and_rows_go_with_their_value() {
+    let world = given([added("a", 1), done(leak("a"))]);
+    let version = first_version(&world, "a");
+    let facts = (0..500).map(|job| exposures::Fact::Known(version, principal(&format!("jwt/ci/{job}")), Access::Read)).collect();
+    let prune = || upkeep(ExposuresUpkeep::Prune { secrets: vec![version.secret] });
+    let world = world.when("root", upkeep(ExposuresUpkeep::Note { facts, archived: None })).when("root", prune()).then_is_done();
+    let known = &world.state.areas().exposures;
+    assert_eq!(known.value_rows(), 130);
+    assert_eq!(["jwt/ci/499", "jwt/people/1", "ana"].map(|name| known.held_by(&principal(name)).len()), [1, 0, 0]);
+    let world = world.when("root", destroy("a")).when("root", prune()).then_is_done();
+    assert_eq!(world.state.areas().exposures.value_rows(), 0);
+}
+
+#[test]
+fn a_sign_off_finishes_the_clean_up_of_a_grant() {
+    let world = break_glass::exposing(given([added("a", 1)]), "a");
+    assert_eq!((open(&world).as_str(), break_glass::activity(&world).unresolved.len()), ("a", 1));
+    let world = world.and(done(sign_off("a", "it is public"))).and(break_glass::settled());
+    assert_eq!((open(&world).as_str(), break_glass::activity(&world).unresolved.len()), ("", 0));
+}
+
+#[test]
+fn a_rollback_after_the_clean_up_of_a_grant_is_exposed_again() {
+    let world = break_glass::exposing(given([added("a", 1)]), "a").and(done(put("a"))).and(break_glass::settled());
+    assert_eq!(open(&world), "");
+    assert_eq!(open(&world.and(done(rollback("a", 1)))), "a");
+}
+
+#[test]
+fn events_and_rows_keep_their_bytes() {
+    use exposures::{Departure, Exposure, ExposuresRow as R, Fact as F, Holder, Lineage, Progress, SignOff, ValueId};
+    use {ExposureCause as C, ExposuresEvent as E};
+    let (ana, secret, record, at) = (|| principal("ana"), SecretId(7), Revision(9), Stamp(5));
+    let (version, value) = (VersionId { secret, number: 2 }, ValueId { secret, fingerprint: [3; 16] });
+    let causes = vec![C::Leak, C::BreakGlass(4), C::Compromised(ana()), C::Leaver(ana())];
+    let facts = vec![F::Copied { from: version, to: version }, F::Leaked(version), F::Known(version, ana(), Access::Entered)];
+    let events = [
+        E::Opened { cause: C::Leak, versions: vec![(version, Access::Read)] },
+        E::SignedOff { environment: environment("production"), path: path("a"), version, causes, reason: "r".into() },
+        E::AccountSignedOff { account: principal("ben"), leavers: vec![ana()], reason: "r".into() },
+        E::Searched { leaver: ana() },
+        E::Noted { facts, archived: Some(record) },
+        E::Advanced { through: record, is_unread: true },
+        E::Pruned { secrets: vec![secret] },
+    ];
+    let rows = [
+        R::Exposed((value, C::Leak), Exposure { access: Access::Read, since: at, record }),
+        R::SignedOff((value, C::Leak), SignOff { by: ana(), reason: "r".into(), at, record }),
+        R::Holder((value, Holder::Group("/".into())), Access::Read),
+        R::Holder((value, Holder::Named(ana())), Access::Read),
+        R::Lineage(value, Lineage { origin: secret, first: 1, last: 2 }),
+        R::Departure(ana(), Departure { record, is_searched: true }),
+        R::Account((principal("ben"), ana())),
+        R::Unread(record),
+        R::Progress(Progress { through: record, upgraded: Revision(8) }),
+    ];
+    let mut loaded = exposures::Exposures::default();
+    rows.iter().for_each(|row| loaded.take(row.clone()));
+    assert_eq!(loaded.rows().collect::<Vec<_>>(), rows);
+    let events = events.map(|event| codec::encode(Kind::Event, &Event::Area(AreaEvent::Exposures(event))));
+    let mut lines: Vec<_> = events.iter().enumerate().map(|(index, bytes)| (format!("Event/{index}"), hex(bytes))).collect();
+    lines.extend(rows.iter().enumerate().map(|(index, row)| (format!("Row/{index}"), hex(&codec::encode(Kind::Row, row)))));
+    assert_golden("exposures", &lines);
+}

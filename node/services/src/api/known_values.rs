@@ -1,0 +1,54 @@
+//! The values that a principal has read or entered, from the audit log on this node and the summary of the archived records.
+
+use crate::api::audit::coverage::{self, Reach};
+use crate::api::people::{self, Logins};
+use crate::request::{Reply, ServiceContext};
+use node_core::journal_index;
+use node_core::status::Refused;
+use node_domain::State;
+use node_domain::areas::exposures::{Access, ExposureCause, ValueId, VersionId};
+use node_domain::ids::{PrincipalName, Stamp};
+use node_domain::operation::MAINTENANCE_LEVEL;
+use proto::v1;
+use std::collections::BTreeMap;
+
+/// Values, each with how it became known.
+pub type KnownValues = BTreeMap<ValueId, Access>;
+
+/// What a principal has come to know since then. The summary has no times, so a period that reaches into the archive includes all of it.
+///
+/// # Errors
+/// When this node's audit log cannot answer.
+pub async fn of(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<KnownValues> {
+    let on_disk = journal_index::known_to(&services.engine, principal, journal_index::countable(&services.engine, since)).await;
+    let on_disk = on_disk.map_err(|why| Refused::unavailable(why.to_string()))?;
+    // After the search, so that the summary covers records which left the disk meanwhile.
+    let (is_archived, view) = (journal_index::countable(&services.engine, since) > since, services.view());
+    let mut all = if is_archived { view.state.areas().exposures.held_by(principal) } else { Vec::new() };
+    for (version, access) in on_disk {
+        all.extend(view.state.values_of(version).into_iter().map(|value| (value, access)));
+    }
+    all.sort_unstable();
+    all.dedup_by_key(|(value, _)| *value);
+    Ok(all.into_iter().collect())
+}
+
+/// What [`of`] covers for these logins.
+///
+/// # Errors
+/// When the journal cannot be read.
+pub async fn covered(services: &ServiceContext, logins: &Logins, from_ms: u64) -> Reply<v1::Coverage> {
+    let view = services.view();
+    let is_summarized = view.state.members().level() >= MAINTENANCE_LEVEL && !view.state.areas().exposures.has_backlog();
+    let mut covered = coverage::of_period(services, from_ms, 0, if is_summarized { Reach::Archive } else { Reach::Disk }).await?;
+    people::duplicate_gaps(&view.state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
+    Ok(covered)
+}
+
+/// The versions by which records declare these values exposed. A leaver's are declared only once.
+#[must_use]
+pub fn to_record(state: &State, known: &KnownValues, cause: &ExposureCause) -> Vec<(VersionId, Access)> {
+    let is_recorded = |value: ValueId| matches!(cause, ExposureCause::Leaver(_)) && state.is_exposed_by(value, cause);
+    let new = known.iter().filter(|(value, _)| !is_recorded(**value));
+    new.filter_map(|(value, access)| Some((state.version_with(*value)?, *access))).collect()
+}

@@ -1,0 +1,111 @@
+//! `holdfast exposure`.
+
+use std::io::{self, Write};
+
+use clap::{Subcommand, builder::NonEmptyStringValueParser};
+use proto_client::v1;
+use serde_json::{Value, json};
+
+use super::located;
+use crate::{
+    exit::{Doing, Failure},
+    output::{coverage, table, time},
+    settings::Session,
+};
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// List the exposed values that are in use, with their causes and sign-offs.
+    #[command(after_help = "Examples:\n  holdfast exposure list\n  holdfast exposure list -e production -o json")]
+    List,
+    /// Accept that the exposed value of a secret stays in use.
+    #[command(after_help = "\
+Examples:
+  holdfast exposure sign-off production:shop/public-key --reason 'it is public'
+  holdfast exposure sign-off production:db/password --cause leaver:ana --reason 'the database is reachable only from the office'
+
+It needs `governance` on the path. Copies in other secrets stay open, and a new cause opens the secret again.")]
+    SignOff {
+        /// The secret.
+        path: String,
+        /// Why the value may stay in use. It is recorded in the audit log.
+        #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+        reason: String,
+        /// Only this cause, as the list shows it; repeatable (default: all that are open).
+        #[arg(long)]
+        cause: Vec<String>,
+    },
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let Command::SignOff { path, reason, cause } = self else {
+            let environment = session.narrowing_environment()?;
+            if !environment.is_empty() {
+                session.out.note(&format!("this covers {environment} only"));
+            }
+            let request = v1::ListExposuresRequest { environment, person: String::new() };
+            return show(session, &client.exposures().list(request).await.doing(|| "list the exposures".to_owned())?);
+        };
+        let (environment, path) = located(session, &client, &path).await?;
+        let (place, mut body) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
+        let request = v1::SignOffExposureRequest { environment, path, reason, causes: cause, version: 0 };
+        body["index"] = client.exposures().sign_off(request).await.doing(|| format!("sign off {place}"))?.index.into();
+        session.out.done(&body, &format!("signed off the current value of {place}"))
+    }
+}
+
+fn show(session: &Session, list: &v1::ListExposuresResponse) -> Result<(), Failure> {
+    let body = json!({
+        "exposures": list.exposures.iter().map(document).collect::<Vec<_>>(),
+        "omitted": list.omitted,
+        "coverage": coverage::document(list.coverage.as_ref()),
+    });
+    session.out.show(&body, |out| {
+        if list.exposures.is_empty() { writeln!(out, "no exposed value is listed") } else { rows(out, &list.exposures) }
+    })?;
+    warn_of_gaps(session, list);
+    Ok(())
+}
+
+pub(super) fn warn_of_gaps(session: &Session, list: &v1::ListExposuresResponse) {
+    for gap in list.coverage.iter().flat_map(|covered| &covered.gaps) {
+        session.out.warn(&format!("the list of secrets is incomplete: {}", gap.text));
+    }
+    if list.omitted > 0 {
+        session.out.warn(&format!("secrets that are not listed, because the list is full: {}", list.omitted));
+    }
+}
+
+pub(super) fn place(entry: &v1::ExposedValue) -> String {
+    format!("{}:{}", entry.environment, entry.path)
+}
+
+pub(super) fn rows(out: &mut dyn Write, entries: &[v1::ExposedValue]) -> io::Result<()> {
+    let row = |entry: &v1::ExposedValue| {
+        let detail = match entry.state.as_str() {
+            "signed-off" => format!("{}: {}", entry.signed_off_by, entry.sign_off_reason),
+            "open" if !entry.manual_reason.is_empty() => format!("{}; replace it by hand", entry.detail),
+            _ => entry.detail.clone(),
+        };
+        [place(entry), entry.state.clone(), entry.cause.clone(), detail]
+    };
+    table::rows(out, &["SECRET", "STATE", "CAUSE", "DETAIL"], entries.iter().map(row))
+}
+
+pub(super) fn document(entry: &v1::ExposedValue) -> Value {
+    let sign_off = time::utc(entry.signed_off_at_ms)
+        .map(|at| json!({ "by": entry.signed_off_by, "at": at, "reason": entry.sign_off_reason }));
+    json!({
+        "environment": entry.environment,
+        "path": entry.path,
+        "version": entry.version,
+        "cause": entry.cause,
+        "detail": entry.detail,
+        "state": entry.state,
+        "opened": time::utc(entry.opened_at_ms),
+        "manual_reason": Some(&entry.manual_reason).filter(|why| !why.is_empty()),
+        "sign_off": sign_off,
+    })
+}

@@ -1,0 +1,21 @@
+//! Exposed values.
+
+use super::{DECODED_BYTES_MAX, ENCODED_BYTES_MAX};
+use crate::client::{Client, Service};
+use crate::error::ClientError;
+use crate::service::service;
+use proto::v1::{self, exposures_client::ExposuresClient};
+
+service! {
+    /// Values that someone knows who should not.
+    Exposures as ExposuresClient, raw exposures;
+    calls {
+        /// Lists them.
+        list(ListExposuresRequest) -> ListExposuresResponse;
+        /// Accepts that one stays in use.
+        sign_off(SignOffExposureRequest) -> SignOffResponse;
+        /// Confirms that a leaver cannot use an account.
+        sign_off_account(SignOffAccountRequest) -> SignOffResponse;
+    }
+    streams {}
+}
