@@ -3,6 +3,8 @@
 import json
 import shutil
 import sys
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 sys.path.extend(
@@ -58,8 +60,8 @@ class SealCase(Case):
         super().setUp()
         self.sh(f"softhsm2-util --init-token --free --label hsm --pin {PIN} --so-pin {PIN}")
         for number, label in enumerate(["seal", "other"]):
-            self.sh("openssl rand -hex 16 | head -c 32 > aes")
-            self.sh(f"softhsm2-util --import aes --aes --token hsm --label {label} --id 0{number} --pin {PIN}")
+            self.sh(f"openssl rand -hex 16 | head -c 32 > {label}.aes")
+            self.sh(f"softhsm2-util --import {label}.aes --aes --token hsm --label {label} --id 0{number} --pin {PIN}")
 
     def remove_token(self):
         """In one step, because the node opens the token every second."""
@@ -134,6 +136,99 @@ class LostSeals(SealCase):
         self.assertNotIn(PIN, self.read("log") + self.cluster.log(1).read_text() + self.read("seal/seal.json"))
 
 
+class KeyRotation(SealCase):
+    flags = ("--seal", "none")
+
+    def generation(self):
+        return self.json("holdfast key status")["seal"]["generation"]
+
+    def replace_token(self, keys):
+        """softhsm2-util cannot change a label, so this imports the keys into a new token."""
+        self.sh('mkdir -p staged && echo "directories.tokendir = $PWD/staged" > staged.conf')
+        tool = f"SOFTHSM2_CONF=$PWD/staged.conf softhsm2-util --pin {PIN}"
+        self.sh(f"{tool} --init-token --free --label hsm --so-pin {PIN}")
+        for number, (label, file) in enumerate(keys.items()):
+            self.sh(f"{tool} --import {file} --aes --token hsm --label {label} --id 0{number}")
+        self.remove_token()
+        self.sh(f"mv staged/* {self.cluster.home}/tokens")
+
+    def test_the_seal_follows_each_key_and_shares_copies_and_backups_keep_working(self):
+        self.cluster.launch()
+        self.wait_for_status("uninitialized")
+        made = self.json(f"holdfast operator init --shares 1 --threshold 1 --kms {AZURE} --kms {GCP} --kms {HSM}")
+        self.variables["HOLDFAST_TOKEN"] = self.cluster.variables["HOLDFAST_TOKEN"] = made["root_token"]
+        self.cluster.wait()
+        self.put("db", "kept")
+        self.sh("holdfast snapshot save && cp $NODE/seal.json old.json")
+        old_azure = list(self.azure.plaintexts)
+
+        self.gcp.may_encrypt, self.gcp.primary = False, 2
+        self.wait_for_health("warn", "keep the key's old versions enabled")
+        self.azure.version += "0"
+        until("the seal follows Azure", lambda: self.generation() == 2, pause=0.3)
+        self.replace_token({"seal.1": "seal.aes", "seal": "other.aes"})
+        until("the seal follows the HSM", lambda: self.generation() == 3, pause=0.3)
+        self.gcp.may_encrypt = True
+        until("the seal follows Google", lambda: self.generation() == 4, pause=0.3)
+        self.assertIn("before you disable an old version", self.sh("holdfast alert list -o json"))
+
+        verify = "holdfast snapshot verify $BACKUPS --seal-file"
+        self.sh(f"holdfast snapshot save && {verify} old.json")
+        self.gcp.oldest_enabled = 2
+        del self.azure.plaintexts[old_azure[0]]
+        self.sh(f"{verify} old.json")
+        self.replace_token({"seal": "other.aes"})
+        self.fails(7, "no KMS key opens", f"{verify} old.json")
+        self.restart()
+        self.wait_for_health("pass", "3 of 3")
+        self.sh(f"{verify} $NODE/seal.json --unseal-stdin", made["shares"][0])
+        self.assertEqual(self.generation(), 4)
+
+
+class MultiRegionKey(Case):
+    """The fake is up in one region at a time, and refuses the ARNs of another, as AWS does."""
+
+    ARN = "aws:arn:aws:kms:{}:111122223333:key/mrk-1"
+
+    def start_cluster(self):
+        test, self.region = self, "eu-west-1"
+
+        class Kms(BaseHTTPRequestHandler):
+            def do_POST(self):
+                body = json.loads(self.rfile.read(int(self.headers["content-length"])))
+                is_here = self.headers["authorization"].split("/")[2] == body["KeyId"].split(":")[3] == test.region
+                answer = {"Plaintext": body.get("CiphertextBlob"), "CiphertextBlob": body.get("Plaintext")}
+                self.send_response_only(200 if is_here else 400)
+                self.end_headers()
+                self.wfile.write(json.dumps(answer if is_here else {"__type": "NotFoundException"}).encode())
+
+        server = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Kms))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        cluster = SealedCluster(1)
+        cluster.variables |= {
+            "AWS_ENDPOINT_URL_KMS": f"http://127.0.0.1:{server.server_port}",
+            "AWS_REGION": self.region,
+            "AWS_ACCESS_KEY_ID": "dummy",
+            "AWS_SECRET_ACCESS_KEY": "dummy",
+            "AWS_EC2_METADATA_DISABLED": "true",
+            "NODE": str(cluster.kit / "node1"),
+        }
+        return self.enterContext(cluster)
+
+    def test_any_setting_that_names_the_other_region_selects_the_replica(self):
+        key = self.ARN.format(self.region)
+        self.sh(f"holdfast operator rekey --kms {key} < $NODE/seal.key && cp $NODE/seal.json one.json")
+        self.sh(f"holdfast operator rekey --keep-others --kms {key.replace('mrk-', '')} && cp $NODE/seal.json two.json")
+        self.region = "eu-central-1"
+        for file in ("one.json", "two.json"):
+            show = f"holdfastd seal-key --seal-file {file}"
+            self.fails(1, "has no key", show)
+            self.sh(show, AWS_REGION=self.region)
+            self.sh(show, HOLDFAST_SEAL_KMS_REGION=self.region)
+            self.sh(show, HOLDFAST_SEAL_OWN_KMS_KEY=self.ARN.format(self.region))
+
+
 class Rekey(SealCase):
     def seal_key(self):
         return self.sh("holdfastd seal-key --config $NODE/holdfast.toml")
@@ -162,7 +257,6 @@ class Rekey(SealCase):
                 self.assertIn("has no key", self.attempt(f"holdfast operator rekey --yes --kms {name}-typo").stderr)
                 before = self.seal_key()
                 self.sh(f"holdfast operator rekey --yes --kms {name}")
-                self.azure.version += "0"
                 self.assertNotEqual(self.seal_key(), before, "a removed seal must not open later files")
                 self.check_that_nothing_else_decrypts()
         self.gcp.enabled["seal"] = False

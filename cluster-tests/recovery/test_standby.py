@@ -173,6 +173,7 @@ class OneStandby(StandbyCase):
             self.restart(
                 node,
                 HOLDFAST_SEAL_OWN_KMS_KEY=key,
+                HOLDFAST_SEAL_CHECK_EVERY_MS="1000",
                 HOLDFAST_SEAL_AZURE_ENDPOINT=azure.url,
                 HOLDFAST_SEAL_GCP_ENDPOINT=gcp.url,
                 HOLDFAST_SEAL_AZURE_CREDENTIAL_FILE=str(self.home / f"azure{node}"),
@@ -186,6 +187,10 @@ class OneStandby(StandbyCase):
         self.fails(6, "gcp1", f"{rekey} --kms {keys[2]}")
         self.sh(f"{rekey} --kms {keys[1]} --kms {keys[2]}")
         self.wait_for_indicator(1, "seals", "pass", "own KMS key")
+        gcp.primary = 2
+        seal = self.cluster.kit / "node2/seal.json"
+        until("the seal follows the standby's key", lambda: json.loads(seal.read_text())["generation"] == 3)
+        gcp.oldest_enabled = 2
         self.restart(2)
         self.wait_for_indicator(2, "seals", "pass", "own KMS key")
         self.assertEqual(self.sh(f"holdfast get $APP/db -o raw --addr {self.regions.addresses([2])}"), "kept")

@@ -57,6 +57,13 @@ class Migration(TransitCase):
         for key in kit.glob("node*/seal.key"):
             key.unlink()
 
+        # A new leader checks at once whether the key was rotated.
+        self.bao.service.api("POST", "transit/keys/holdfast/rotate", {})
+        self.restart()
+        until("the seal follows the key", lambda: self.json("holdfast key status")["seal"]["generation"] == 3, pause=0.3)
+        self.bao.service.api("POST", "transit/keys/holdfast/config", {"min_decryption_version": 2})
+        self.cluster.kill(*self.cluster.ids)
+
         # A node waits while Vault is sealed, and then opens by itself.
         outage = self.bao.inject("error", count=2 * self.size)
         self.restart()
