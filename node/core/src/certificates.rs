@@ -145,8 +145,16 @@ impl Certificates {
         let days = |end: i64| (end as f64 - now) / DAY;
         let left = |(end, begin): (i64, i64)| Left { days: days(end), life: end.saturating_sub(begin) as f64 / DAY };
         let standing = self.standing.lock();
+        // After a clock jump, the successor takes over at the next look. That moment must raise no alert.
+        let is_catching_up = standing.day != today() && standing.refused.is_none();
+        let is_settled = |name: &str, left: Left| !(is_catching_up && standing.renewal.is_automatic(name) && left.is_short());
         Lifetimes {
-            certificates: standing.ends.iter().map(|(name, ends)| (*name, left(*ends))).collect(),
+            certificates: standing
+                .ends
+                .iter()
+                .map(|(name, ends)| (*name, left(*ends)))
+                .filter(|(name, left)| is_settled(name, *left))
+                .collect(),
             revocations: standing.lists_end.map(days),
             refused: standing.refused.clone(),
             renewal: standing.renewal.clone(),

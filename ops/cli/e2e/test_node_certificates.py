@@ -1,11 +1,10 @@
 """Renewal of the nodes' certificates, and replacement of their CA, judged by OpenSSL."""
 
 import time
-from pathlib import Path
 
 from harness import Case, node_flags, testkit, until
+from testkit.fake_clock import FakeClock
 
-FAKETIME = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
 KIT = "holdfastd kit --out $KIT"
 
 
@@ -29,21 +28,12 @@ class NodeCase(Case):
 class Renewal(NodeCase):
     flags = ("--seal", "none")
 
-    def set_clock(self, days):
-        self.sh(f"echo +{days}d > clock.new && mv clock.new clock")
-
     def test_a_sealed_node_follows_its_clock_in_both_directions_and_writes_nothing(self):
-        self.require(FAKETIME, "libfaketime is not installed")
-        self.cluster.node_variables[1] = {
-            "LD_PRELOAD": str(FAKETIME),
-            "FAKETIME_TIMESTAMP_FILE": str(self.home / "clock"),
-            "FAKETIME_CACHE_DURATION": "1",
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-            "FAKETIME_DISABLE_SHM": "1",
-        }
+        self.require(not FakeClock.missing(), "libfaketime is not installed")
+        clock = self.enterContext(FakeClock())
         before = self.sh("rm $KIT/ca.key; sha256sum $TLS/*")
         for days, other in ((1000, 0), (3640, 1000), (0, 400)):
-            self.set_clock(days)
+            clock.set(days)
             self.cluster.launch()
             until(f"the certificate is valid on day {days}", lambda days=days: self.is_trusted(days=days), pause=0.3)
             self.assertFalse(self.is_trusted(days=other))

@@ -1,7 +1,8 @@
 //! A kit for new nodes of a cluster that is restored: new certificates and the old seal, and optionally the old CA and settings.
 
 use super::adding::{alike, all_settings};
-use super::issuing::{add_names, issuer_of, names_in};
+use super::ca::NEXT;
+use super::issuing::{days_to_cover, issuer_of, names_in, renew_for};
 use super::node_config::settings;
 use super::{
     Keys, KitError, NodePlan, check, client_settings, lay_out, lay_out_with, make_directory, node_directory, read, seal_node,
@@ -74,12 +75,17 @@ fn lay_out_like(directory: &Path, nodes: &[NodePlan], earlier: &Path) -> Result<
     make_directory(directory)?;
     write_public(&directory.join("ca.pem"), ca_pem.as_bytes())?;
     write_private(&directory.join("ca.key"), &Zeroizing::new(read(earlier.join("ca.key"))?))?;
+    // A replacement of the CA continues in the new kit.
+    if earlier.join(NEXT).exists() {
+        write_private(&directory.join(NEXT), &Zeroizing::new(read(earlier.join(NEXT))?))?;
+    }
+    let is_automatic = days_to_cover(earlier, None)? > 0;
     for node in nodes {
         let model = old.iter().find(|config| config.member().client_address == node.client).unwrap_or(first);
         lay_out_with(directory, node, &issuer, &ca_pem, &alike(settings(node), model.clone()))?;
         // Clients may use a load balancer's name, or that of the old machine.
         let names = names_in(&node_directory(earlier, model.node.id).join("tls/client.pem"))?;
-        add_names(directory, &[node.id], &names)?;
+        renew_for(directory, &[node.id], &names, Some(is_automatic))?;
     }
     Ok(())
 }

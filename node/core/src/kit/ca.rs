@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use storage_crypto::entropy::{OsEntropy, random};
 use x509_parser::parse_x509_certificate;
 
-const NEXT: &str = "ca-next.key";
+pub(super) const NEXT: &str = "ca-next.key";
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const END: &str = "-----END CERTIFICATE-----";
 

@@ -26,6 +26,10 @@ pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, sur
         let severity = if indicator.status == Grade::Fail { Severity::Critical } else { Severity::Warning };
         let found = |fix| Finding::new(kind, severity, subject, format!("{} (node {})", indicator.in_full(), report.node), fix);
         survey.findings.push(match indicator.fix.clone().or(usual_fix) {
+            Some(fix) if fix.ends_with("--replace-ca switch") => {
+                found(fix).needs("the kit's ca.pem on every client first, and its tls/ on every node afterwards")
+            }
+            Some(fix) if fix.starts_with("holdfastd kit ") => found(fix).needs("the kit's tls/ on every node afterwards"),
             Some(fix) => found(fix),
             None => found("holdfast cluster health".to_owned()).needs("the cause repaired first; the command only checks again"),
         });
