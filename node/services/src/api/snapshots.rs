@@ -23,7 +23,7 @@ const PART_BYTES: usize = 1 << 20;
 const QUEUE_MAX: usize = 4;
 
 asked_of_system! {
-    v1::SaveSnapshotRequest, v1::SaveToStoreRequest, v1::ListSnapshotsRequest, v1::PruneSnapshotsRequest,
+    v1::SaveSnapshotRequest, v1::SaveToStoreRequest, v1::ListSnapshotsRequest, v1::PruneSnapshotsRequest, v1::GetChainHashRequest,
     v1::ReportDrillRequest: from,
 }
 
