@@ -18,6 +18,9 @@ def test_the_posture_reports_the_findings_of_the_environment(connect):
     ]
     assert report.findings[0].fix.startswith("holdfast ") and report.counts.by_kind == {"no-rotation": 1}
     assert client.posture.report(skip=["no-rotation"]).findings == []
+    roots = client.posture.report(all_environments=True, kinds=["root-token"])
+    assert sum(group.count for group in roots.groups) == len(roots.findings)
+    assert "administrator" in roots.findings[0].needs
     assert "root-token" in client.posture.report(all_environments=True, kinds=["root-token", "no-drill"]).counts.by_kind
     assert (client.posture.expiry().secrets, client.posture.expiry().overdue) == (1, 0)
 

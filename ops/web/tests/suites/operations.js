@@ -11,6 +11,8 @@ scenario("the overview shows what needs attention, health and activity", async (
   await tab.go("");
   await Promise.all([tab.sees(/alerts? not acknowledged/), tab.sees("more checks pass"), tab.sees("secret reads")]);
   await tab.gone("not checked");
+  await tab.page.getByRole("link", { name: /no restore drill was ever reported/ }).click();
+  await tab.sees("holdfast posture --kind no-drill");
 });
 
 scenario("the audit log is searched, downloaded and followed", async (open) => {

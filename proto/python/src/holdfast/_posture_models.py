@@ -1,6 +1,6 @@
 """What calls about posture, expiry, maintenance and the plan-do-check-act cycle return."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
@@ -17,6 +17,21 @@ class Finding:
     detail: str
     fix: str
     action: str
+    needs: str = ""
+    """What a person has to supply or do besides running `fix`."""
+    due_at: datetime | None = None
+
+
+@dataclass(frozen=True)
+class FindingGroup:
+    """Findings that are fixed in the same way, with the first five subjects. `fix` fixes them all, or lists the fix of each."""
+
+    kind: str
+    severity: str
+    count: int
+    subjects: list[str]
+    detail: str
+    fix: str
 
 
 @dataclass(frozen=True)
@@ -38,6 +53,7 @@ class PostureReport:
     omitted: int
     checked: list[str]
     not_checked: list[str]
+    groups: list[FindingGroup] = field(default_factory=list[FindingGroup])
 
 
 @dataclass(frozen=True)

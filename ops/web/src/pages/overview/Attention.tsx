@@ -1,7 +1,7 @@
 import { api, get, getAsSelf } from "../../api/client";
 import type { Viewer } from "../../api/permissions";
 import { useViewer } from "../../api/session";
-import type { Alert, ApprovalItem, BreakGlassRequest, RotationStatus } from "../../api/types";
+import type { Alert, ApprovalItem, BreakGlassRequest } from "../../api/types";
 import { Card, Empty } from "../../components/Layout";
 import { nameOf, type Names } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
@@ -20,7 +20,21 @@ interface Item {
   href: string;
 }
 
+interface FindingGroup {
+  kind: string;
+  severity: string;
+  count: number;
+  subjects: string[];
+  detail: string;
+}
+
+/** Of each source, so that a long one hides no other. */
 const ITEMS_MAX = 7;
+
+function shortened(items: Item[], page: string): Item[] {
+  const more: Item = { label: page, tone: "plain", text: `and ${items.length - ITEMS_MAX} more`, href: href(page) };
+  return items.length > ITEMS_MAX ? [...items.slice(0, ITEMS_MAX), more] : items;
+}
 
 async function grants(): Promise<Item[]> {
   const { requests } = await getAsSelf<{ requests: BreakGlassRequest[] }>("/break-glass/requests?open_only=true");
@@ -44,11 +58,22 @@ async function approvals(): Promise<Item[]> {
   }));
 }
 
-async function rotations(environment: string): Promise<Item[]> {
-  const status = await get<RotationStatus>(api`/environments/${environment}/rotations?within_ms=1`);
-  const troubled = status.rotations.filter(({ state, is_late }) => is_late || state === "failed");
-  const text = `${count(troubled.length, "rotation")} in ${environment} failed or overdue`;
-  return troubled.length > 0 ? [{ label: "rotation", tone: "bad", text, href: href(`rotation/${environment}`) }] : [];
+/** Health has its own card. The other skipped kinds search the audit log or compare values, or are only notes. */
+const SKIPPED_KINDS = ["health", "unused", "unused-token", "reused", "rule-violation", "no-rotation"];
+
+async function findings(): Promise<Item[]> {
+  const skipped = SKIPPED_KINDS.map((kind) => `&skipped_kinds=${kind}`).join("");
+  const { groups } = await get<{ groups: FindingGroup[] }>(`/posture?limit=1${skipped}`);
+  return groups
+    .filter(({ severity }) => severity !== "note")
+    .map(({ kind, severity, count: total, subjects, detail }) => ({
+      label: kind,
+      tone: severity === "critical" ? "bad" : "warn",
+      text:
+        subjects.join(", ") +
+        (total === 1 ? `: ${detail}` : total > subjects.length ? ` and ${total - subjects.length} more` : ""),
+      href: href("posture", { kinds: kind }),
+    }));
 }
 
 async function routes(environment: string): Promise<Item[]> {
@@ -92,16 +117,15 @@ async function alerts(): Promise<Item[]> {
 
 /** A source that fails is listed, so that an empty list means that nothing needs attention. */
 async function load({ environments, may }: Viewer): Promise<Item[]> {
-  const listable = environments.filter(({ name }) => may("list", name));
   const governed = environments.filter(({ name }) => may("governance", name));
   const sources = [
     grants(),
-    ...(may("alerts") ? [measures()] : []),
+    ...(may("alerts") ? [measures().then((items) => shortened(items, "protection"))] : []),
     maintenance(),
-    ...listable.map(({ name }) => rotations(name)),
-    ...governed.map(({ name }) => routes(name)),
+    ...governed.map(({ name }) => routes(name).then((items) => shortened(items, "stores"))),
     ...(may("alerts") ? [alerts()] : []),
-    approvals(),
+    approvals().then((items) => shortened(items, "approvals")),
+    findings().then((items) => shortened(items, "posture")),
   ];
   const unknown = (error: unknown): Item[] => [
     { label: "not checked", tone: "plain", text: asError(error).message, href: href("cluster") },
@@ -118,21 +142,16 @@ export function Attention() {
         {(items) =>
           items.length === 0 ? (
             <Empty icon="check" title="Nothing needs your attention">
-              Approvals, failed rotations and open alerts appear here.
+              Approvals, exposed secrets, deadlines and open alerts appear here.
             </Empty>
           ) : (
             <ul class="rows">
-              {items.slice(0, ITEMS_MAX).map((item, index) => (
+              {items.map((item, index) => (
                 <li key={index}>
                   <Badge tone={item.tone}>{item.label}</Badge>
                   <a href={item.href}>{item.text}</a>
                 </li>
               ))}
-              {items.length > ITEMS_MAX && (
-                <li>
-                  <a href="#/approvals">and {items.length - ITEMS_MAX} more</a>
-                </li>
-              )}
             </ul>
           )
         }

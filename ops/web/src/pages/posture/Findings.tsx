@@ -24,6 +24,7 @@ interface Finding {
   owner: string;
   detail: string;
   fix: string;
+  needs: string;
 }
 interface Report {
   findings: Finding[];
@@ -34,6 +35,7 @@ interface Report {
   secrets_checked: number;
 }
 
+const SECRET_KINDS = ["exposed", "rotation-stuck", "overdue", "expiring", "rule-violation", "reused", "no-rotation", "unused"];
 const FLAGS = { environment: "-e", owner: "--owner", kinds: "--kind" };
 type Filters = Record<keyof typeof FLAGS, string>;
 
@@ -71,9 +73,13 @@ function FindingTable({ findings, omitted, checked, secrets_checked }: Report) {
         }
         columns={{
           Severity: ({ severity }) => <Badge>{severity}</Badge>,
-          "Finding, and the command that fixes it": ({ kind, environment, subject, owner, detail, fix }) => (
+          "Finding, and the command that fixes it": ({ kind, environment, subject, owner, detail, fix, needs }) => (
             <>
-              {environment ? <a href={href(`secrets/${environment}/${subject}`)}>{subject}</a> : <strong>{subject}</strong>}{" "}
+              {SECRET_KINDS.includes(kind) ? (
+                <a href={href(`secrets/${environment}/${subject}`)}>{subject}</a>
+              ) : (
+                <strong>{subject}</strong>
+              )}{" "}
               <EnvironmentBadge name={environment} />
               <small>
                 <Message text={sentence(detail)} />
@@ -83,6 +89,7 @@ function FindingTable({ findings, omitted, checked, secrets_checked }: Report) {
                 {owner && `, owned by ${owner}`}
               </small>
               <Command>{fix}</Command>
+              {needs && <small class="muted">Also needs {needs}.</small>}
             </>
           ),
         }}

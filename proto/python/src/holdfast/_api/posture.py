@@ -10,6 +10,7 @@ from .._posture_models import (
     ExpiryStatus,
     Finding,
     FindingCounts,
+    FindingGroup,
     PlannedMaintenance,
     PolicyProposal,
     PostureReport,
@@ -50,8 +51,9 @@ class AsyncPosture:
             "limit": limit,
         }
         answer = await self._transport.call("GET", f"/posture{_wire.query(filters)}", None, _REPORT_SECONDS)
-        findings = [parse(Finding, finding) for finding in answer["findings"]]
-        return parse(PostureReport, answer, findings=findings, counts=parse(FindingCounts, answer["counts"]))
+        findings = [parse(Finding, finding, needs=finding.get("needs", "")) for finding in answer["findings"]]
+        groups = [parse(FindingGroup, group) for group in answer.get("groups", [])]
+        return parse(PostureReport, answer, groups=groups, findings=findings, counts=parse(FindingCounts, answer["counts"]))
 
     async def review_access(
         self, *, policy: str | None = None, principal: str | None = None, within: Duration | None = None
