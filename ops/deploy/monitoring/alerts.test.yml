@@ -523,3 +523,15 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 7h
         exp_samples: [{ labels: '{alertname="HoldfastSecretsOverdue"}', value: 1 }]
+  - name: an indicator without a rule of its own warns
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="checkpoints"}', values: '1x60' }
+      - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="deadlines"}', values: '1x60' }
+      - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="exposures"}', values: '0x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{ labels: '{alertname="HoldfastNeedsAttention"}', value: 2 }]

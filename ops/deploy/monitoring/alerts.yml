@@ -346,3 +346,15 @@ groups:
         annotations:
           summary: "Every user of {{ $labels.instance }} may read keys or data of the node"
           manual: operate/alerts.md#files-are-world-readable
+      # Every indicator that has no rule above, so that a new one is never silent. A drained node and a test copy are intended.
+      - alert: HoldfastNeedsAttention
+        expr: |
+          max by (job, indicator) (holdfast_indicator_status{
+            indicator!~"archive|audit-backup|audit-streams|backup|break-glass|certificate.*|client-revocations|clock|damage|disk|drill",
+            indicator!~"expiry|files|journal|keys|lag|maintenance|quorum|root-token|rotation|standby|storage|stores|timeline|zones"
+          }) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The health indicator {{ $labels.indicator }} of {{ $labels.job }} needs attention"
+          manual: operate/alerts.md#something-else-needs-attention
