@@ -44,6 +44,7 @@ def require(missing):
 @pytest.fixture(scope="session")
 def company(tmp_path_factory):
     with running_company(tmp_path_factory.mktemp("company"), cast.PEOPLE, cast.GROUPS) as company:
+        company.first_posture = company.sh(ADMIN, "holdfast posture --fail-on never -o table")
         yield company
 
 

@@ -31,7 +31,8 @@ class PostureCase(Case):
         del self.variables["HOLDFAST_ENV"]
 
     def report(self, flags="", **variables):
-        return json.loads(self.sh(f"holdfast posture --fail-on never -o json {flags}", **variables))
+        """Without health, which depends on this machine's disk."""
+        return json.loads(self.sh(f"holdfast posture --fail-on never --exclude health -o json {flags}", **variables))
 
     def findings(self, flags="", **variables):
         return {(found["kind"], found["subject"]): found for found in self.report(flags, **variables)["findings"]}
@@ -126,7 +127,7 @@ class PlantedCluster(PostureCase):
             ("root-token", "root"),
         ]
         found = self.findings()
-        self.assertEqual(set(found), {*by_cycle, *by_hand, ("reused", "shared-copy")})
+        self.assertEqual(set(found), {*by_cycle, *by_hand, ("reused", "shared-copy"), ("token-expiring", "forgotten")})
         self.assertEqual({key: one["action"] for key, one in found.items() if one["action"]}, by_cycle)
         self.assertEqual(self.attempt("holdfast posture").returncode, 12)
         self.check_expiry()
@@ -143,7 +144,7 @@ class PlantedCluster(PostureCase):
         status = self.json("holdfast expiry status")
         counts = [status[name] for name in ["secrets", "expiring", "overdue", "pending_rotations", "failing_rotations"]]
         self.assertEqual(counts, [10, 1, 2, 1, 1])
-        until("the owners are notified", lambda: len(self.alerts("expiry")) == 3)
+        until("the owners are notified", lambda: len(self.alerts("expiry")) == 4)
         texts = {alert["subject"]: alert["text"] for alert in self.alerts("expiry")}
         self.assertIn("overdue/issued", texts["overdue in production: owner payments"])
         self.assertIn("--automatic on", texts["overdue in production: no owner"])
