@@ -18,7 +18,12 @@ pub(super) fn indicator(state: &State) -> Option<Indicator> {
     if problems.is_empty() {
         return Some(pass(NAME, "all external stores answer, and no secret has drifted or failed".to_owned()));
     }
-    Some(warn(NAME, "the sync with an external store needs attention".to_owned()).because(problems.join("; ")))
+    let mut warning = warn(NAME, "the sync with an external store needs attention".to_owned()).because(problems.join("; "));
+    warning.fix = homes().find_map(|(environment, home)| {
+        let (name, _) = home.stores.iter().find(|(name, store)| store.is_paused && home.routes_of(name).next().is_some())?;
+        Some(format!("holdfast store check {name} -e {environment}"))
+    });
+    Some(warning)
 }
 
 fn problems(environment: &EnvironmentName, home: &Home) -> Vec<String> {

@@ -6,6 +6,7 @@ use node_core::concern::Concern;
 use node_core::engine::Engine;
 use node_domain::guard::{Alert, AlertKind, Severity};
 use node_domain::ids::EnvironmentName;
+use node_domain::operation::Operation;
 use node_domain::policy::vault_settings::{DIRECTORIES, HOME};
 use node_domain::vault_paths::to_vault;
 use node_domain::{State, limits};
@@ -31,6 +32,10 @@ pub fn rejection<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
 
 /// Raises that alert, once. `state` is the one from which the credential was read.
 pub(crate) async fn report_rejection(engine: &Engine, state: &State, path: &str, why: &str) {
+    // Nodes of the first release cannot read this kind of alert.
+    if state.check_level(Operation::ExpiryRotate).is_err() {
+        return;
+    }
     let is_known = newest_alert(state, path)
         .is_some_and(|alert| alert.acknowledged.is_none() || state.stamp() < alert.first.plus_ms(limits::ALERT_REPEAT_MS));
     let Some(subject) = subject(state, path).filter(|_| !is_known) else { return };

@@ -203,7 +203,9 @@ impl Seen {
             return pass("files", "the node's files are not world-readable".to_owned());
         }
         let why = format!("remove other users' access to {} (chmod o-rwx)", exposed.join(", "));
-        warn("files", "every user of this machine may read files of the node".to_owned()).because(why)
+        let words: Vec<String> = exposed.iter().map(|path| proto_text::shell_word(path)).collect();
+        let fix = format!("chmod o-rwx {}", words.join(" "));
+        warn("files", "every user of this machine may read files of the node".to_owned()).because(why).fixed_by(fix)
     }
 
     fn zones(&self) -> Indicator {
