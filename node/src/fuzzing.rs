@@ -89,7 +89,7 @@ pub fn signed_token(token: &str, keys: &[u8], claim: &str, wanted: &str, now: St
         version: 1,
         updated: Stamp(0),
     };
-    jwt::verify(&issuer, token, &keys, now).map(|verified| verified.subject).map_err(|(_, why)| why)
+    jwt::verify(&issuer, token, &keys, now.as_clock_time()).map(|verified| verified.subject).map_err(|(_, why)| why)
 }
 
 /// Whether the keys of an issuer may be fetched from an address.
