@@ -62,6 +62,7 @@ class VaultRecords(Case):
         self.assertEqual([one[:2] for one in moved if one[0].startswith("mount")], [("mount.put", new), ("mount.delete", old)])
         self.http("POST", f"/v1/sys/namespaces/{self.app}", {})
         self.assertIn(("namespace.delete", self.app, "done"), self.recorded("DELETE", f"sys/namespaces/{self.app}"))
+        self.assertNotIn(self.app, self.sh("holdfast env list -o json"))
 
     def test_users_and_machines_have_the_records_of_the_native_api(self):
         name, role = self.app, f"auth/approle/role/{self.app}"
