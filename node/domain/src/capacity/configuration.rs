@@ -1,6 +1,7 @@
 //! Caps on what administrators set up. A full one refuses the next change, and running programs go on.
 
 use super::Cap;
+use crate::areas::exposures::EXPOSURES_MAX;
 use crate::areas::posture::limits::WINDOWS_MAX;
 use crate::areas::protection::{CANARIES_MAX, SILENCES_MAX};
 use crate::areas::scan::CONSENTS_MAX;
@@ -295,5 +296,12 @@ pub(super) static CAPS: &[Cap] = &[
         command: "entity duplicates",
         remedy: "give different people different names and addresses: these decisions cannot be removed",
         measure: |state, meter| meter.total(state.areas.people.distinct_count()),
+    },
+    Cap {
+        name: "exposures",
+        max: EXPOSURES_MAX,
+        command: "exposure list",
+        remedy: "replace exposed values, and remove their versions with `holdfast secret destroy`",
+        measure: |state, meter| meter.total(state.areas.exposures.count()),
     },
 ];

@@ -68,6 +68,7 @@ fn turnovers() -> impl Iterator<Item = &'static Turnover> {
         acl::TURNOVERS,
         audit_streams::TURNOVERS,
         break_glass::TURNOVERS,
+        exposures::TURNOVERS,
         guard::TURNOVERS,
         identity::capacity::TURNOVERS,
         keys::TURNOVERS,

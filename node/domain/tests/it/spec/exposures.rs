@@ -209,3 +209,17 @@ fn events_and_rows_keep_their_bytes() {
     lines.extend(rows.iter().enumerate().map(|(index, row)| (format!("Row/{index}"), hex(&codec::encode(Kind::Row, row)))));
     assert_golden("exposures", &lines);
 }
+
+pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+    caps: &["exposures"],
+    prepare: |_| {},
+    create: |world, number| {
+        world.establish_all([put("a")]);
+        let version = VersionId { number: number.into(), ..first_version(world, "a") };
+        world.establish_all([report(vec![(version, Access::Read)])]);
+    },
+    delete: |world, _| {
+        let secrets = vec![world.secret("a").id];
+        world.establish_all([destroy("a"), upkeep(ExposuresUpkeep::Prune { secrets })]);
+    },
+}];
