@@ -105,6 +105,7 @@ fn is_idle(state: &State, entity: EntityId, idle_ms: u64, now: Stamp) -> bool {
     aliases.peek().is_some()
         && aliases.all(|(entry, alias)| {
             entry.updated.plus_ms(idle_ms) <= now
+                && !alias.principals.is_empty()
                 && alias.principals.iter().all(|principal| is_workload(state, principal) && !state.has_logins(principal, 1, now))
         })
 }
