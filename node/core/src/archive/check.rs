@@ -4,21 +4,30 @@ use super::{Archive, Unreached, files_per_check};
 use crate::backups::BackupError;
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::ids::Revision;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use storage_backup::Store;
+use storage_backup::{ObjectVersion, Store};
 
 const PERIOD: Duration = Duration::from_secs(15);
 /// Most unusable segments that are remembered.
 const FAULTS_MAX: usize = 1_000;
 
+#[derive(Default)]
+struct Progress {
+    /// The last record of the segment that was checked last.
+    checked: u64,
+    /// Damaged files, which are not downloaded again until they change.
+    damaged: BTreeMap<u64, ObjectVersion>,
+}
+
 /// Checks names and sizes for as long as the node runs. Contents are checked whenever a segment is read.
 pub async fn keep_checking(archive: Arc<Archive>) {
-    let mut checked = Revision(0);
+    let mut progress = Progress::default();
     while archive.has_place() {
         tokio::time::sleep(PERIOD).await;
         // The indicator `backup` reports a store that does not answer.
-        if let Err(error) = archive.check_segments(&mut checked).await {
+        if let Err(error) = archive.check_segments(&mut progress).await {
             tracing::debug!(%error, "archived segments could not be checked");
         }
     }
@@ -44,40 +53,42 @@ impl Archive {
         metrics::gauge!("holdfast_journal_archive_faults").set(faults.len() as f64);
     }
 
-    async fn check_segments(&self, checked: &mut Revision) -> Result<(), BackupError> {
+    async fn check_segments(&self, progress: &mut Progress) -> Result<(), BackupError> {
         let segments = self.engine.view().state.areas().archive.clone();
         if segments.count() == 0 {
             return Ok(());
         }
         let store = self.place.store().await?;
-        if *checked >= segments.newest() {
-            *checked = Revision(0);
-        }
         // Files that were put back must not wait for their turn.
-        let faulty: Vec<u64> = self.faults.lock().keys().copied().collect();
+        let faulty: Vec<u64> = self.faults.lock().keys().copied().take(files_per_check(&store)).collect();
         for last in faulty {
             let Ok(segment) = self.segment(last) else { continue };
-            if !self.has_segment(&store, segment).await? || self.open(segment).await.is_err() {
-                break;
-            }
+            self.check_segment(&store, segment, progress).await?;
         }
-        let next: Vec<ArchivedSegment> = segments.after(*checked).take(files_per_check(&store)).copied().collect();
+        let after = Revision(if progress.checked < segments.newest().0 { progress.checked } else { 0 });
+        let next: Vec<ArchivedSegment> = segments.after(after).take(files_per_check(&store)).copied().collect();
         for segment in next {
-            *checked = segment.last;
-            self.has_segment(&store, segment).await?;
+            progress.checked = segment.last.0;
+            self.check_segment(&store, segment, progress).await?;
         }
         Ok(())
     }
 
-    async fn has_segment(&self, store: &Store, segment: ArchivedSegment) -> Result<bool, BackupError> {
-        let fault = match store.object_version(&segment.file()).await? {
-            Some(found) if found.bytes == segment.bytes => return Ok(true),
-            Some(found) => {
-                Unreached::Changed { segment, why: format!("it has {} bytes instead of {}", found.bytes, segment.bytes) }
-            }
-            None => Unreached::Missing(segment),
+    async fn check_segment(&self, store: &Store, segment: ArchivedSegment, progress: &mut Progress) -> Result<(), BackupError> {
+        let Some(found) = store.object_version(&segment.file()).await? else {
+            self.note_fault(&segment, Some(&Unreached::Missing(segment)));
+            return Ok(());
         };
-        self.note_fault(&segment, Some(&fault));
-        Ok(false)
+        let was_faulty = self.faults.lock().contains_key(&segment.last.0);
+        if found.bytes != segment.bytes {
+            let why = format!("it has {} bytes instead of {}", found.bytes, segment.bytes);
+            self.note_fault(&segment, Some(&Unreached::Changed { segment, why }));
+        } else if was_faulty
+            && progress.damaged.get(&segment.last.0) != Some(&found)
+            && matches!(self.open(segment).await, Err(Unreached::Changed { .. }))
+        {
+            progress.damaged.insert(segment.last.0, found);
+        }
+        Ok(())
     }
 }
