@@ -25,7 +25,8 @@ class Baselines(Case):
         self.sh("holdfast cluster snapshot")
         until("the records are archived", lambda: self.http("GET", "/api/v1/audit/head")["held_seq"] > last)
         until(
-            "a baseline covers them", lambda: any(int(file.name[:20]) >= last for file in self.backups.glob("baselines/*/*.baseline"))
+            "a baseline covers them",
+            lambda: any(int(file.name[:20]) >= last for file in self.backups.glob("baselines/*/*.baseline")),
         )
         return self.json("holdfast audit inventory --kind route")["coverage"]["to"]
 

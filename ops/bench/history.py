@@ -27,13 +27,19 @@ class Node:
         for number in range(MACHINES):
             machine = {"name": f"m{number}", "grants": {"policies": [f"p{number}"], "ttl_ms": 3_600_000}}
             role_id = api.call("POST", "/machines", machine)["role_id"]
-            self.logins.append({"role_id": role_id, "secret_id": api.call("POST", f"/machines/m{number}/secret-ids", {})["secret_id"]})
+            self.logins.append(
+                {"role_id": role_id, "secret_id": api.call("POST", f"/machines/m{number}/secret-ids", {})["secret_id"]}
+            )
 
     def give_access(self, week: int) -> None:
         """One machine has it in each week."""
         api = Connection(self.cluster.kit)
         for number in range(MACHINES):
-            rule = {"environment": "development", "path": "app/*" if number == week % MACHINES else "other/*", "capabilities": ["read"]}
+            rule = {
+                "environment": "development",
+                "path": "app/*" if number == week % MACHINES else "other/*",
+                "capabilities": ["read"],
+            }
             api.send("PUT", f"/policies/p{number}", {"rules": [rule]})
 
     def work(self, week: int, logins: int) -> None:

@@ -167,7 +167,7 @@ groups:
         for: 6h
         labels: { severity: warning }
         annotations:
-          summary: "Old audit records of {{ $labels.instance }} are not being archived to the backup store"
+          summary: "Old audit records of {{ $labels.instance }} are not being archived, or archived files are missing"
           manual: operate/alerts.md#old-records-stay-on-the-nodes
       - alert: HoldfastDamage
         expr: holdfast_indicator_status{indicator="damage"} == 2
