@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use node_core::archive::{Baseline, BaselineError};
 use node_domain::State;
+use node_domain::areas::AreaRow;
 use node_domain::ids::{ClusterId, EnvironmentName};
 use node_domain::secret::Secret;
 use node_domain::state::Piece;
@@ -56,7 +57,9 @@ impl PastState {
         previous: Option<&'a Baseline>,
         was_loaded: impl Fn(&EnvironmentName, &Secret) -> bool + 'a,
     ) -> impl Iterator<Item = Result<Bytes, BaselineError>> + 'a {
-        let pieces = self.state.pieces().map(|piece| Row::Piece(Box::new(piece)));
+        // Exposures give no access, and would pile up because the records that remove them are not replayed.
+        let is_needed = |piece: &Piece| !matches!(piece, Piece::Area(row) if matches!(**row, AreaRow::Exposures(_)));
+        let pieces = self.state.pieces().filter(is_needed).map(|piece| Row::Piece(Box::new(piece)));
         let misfits = self.misfits.iter().map(|(secret, text)| Row::Misfit { secret: *secret, text: text.clone() });
         let carry = move |row: Bytes| -> Result<Option<Bytes>, BaselineError> {
             let Row::Piece(piece) = decode(&row)? else { return Ok(None) };
