@@ -87,8 +87,7 @@ def rehearse(regions: testkit.Regions, operator: Operator) -> None:
 
     print("\n== The link returns. Node 3 is stopped, and the others stay up.")
     regions.link.reconnect()
-    for node in regions.primary:
-        testkit.until(f"node {node} is fenced", lambda node=node: is_fenced(cluster, node))
+    cluster.wait_fenced(*regions.primary)
     cluster.kill(3)
     # Only a debug build has this fault. With a release build, the next command repeats a finished one.
     operator.attempt(f"HOLDFAST_FAULT='rejoin: moved aside' {rejoin}")
@@ -109,13 +108,6 @@ def rehearse(regions: testkit.Regions, operator: Operator) -> None:
     failback = f"HOLDFAST_NODE_DATA={aside} {rejoin.replace('rejoin', 'standby failback')}"
     expect("app/unreplicated" in operator.attempt(failback).stdout, "the data that was moved aside does not open")
     print("\nPassed: the first region leads again, with the secrets and the token of before the loss.")
-
-
-def is_fenced(cluster: Cluster, node: int) -> bool:
-    """It has then released its data directory."""
-    inspect = ["holdfastd", "inspect", "--config", cluster.config(node)]
-    is_superseded = "was superseded" in cluster.log(node).read_text()
-    return is_superseded and subprocess.run(inspect, env=cluster.variables, capture_output=True).returncode == 0
 
 
 def wait_until_in_sync(cluster: testkit.Cluster) -> None:

@@ -5,7 +5,7 @@ import os
 import shutil
 import subprocess
 
-from support import Case, Cluster, damage, testkit, until
+from support import Case, Cluster, damage, testkit
 
 ACCEPT = "--i-accept-loss"
 
@@ -44,7 +44,7 @@ class Planner(Case):
         self.assertEqual((report["role"], report["warnings"]), ("live", []))
         with new:
             self.assertEqual(new.get("app/key"), "second")
-            until("production is fenced", (old.seal / "data/superseded").exists)
+            old.wait_fenced(1)
         self.assertRaisesRegex(RuntimeError, "needs an empty data directory", new.run, *restore, program="holdfastd")
 
     def test_a_recovery_catches_up_from_the_backup_and_the_old_machine_rejoins_once(self):
@@ -70,9 +70,8 @@ class Planner(Case):
 
         cluster.variables["HOLDFAST_BACKUP_TO"] = str(damaged := self.home / "damaged")
         self.assertIn("cannot be used", recover(cluster, 2, "--take-over")["plan"]["warnings"][0])
-        for file in shutil.copytree(self.backups, damaged).rglob("*.incr*"):
-            if file.suffix.startswith(".incr"):
-                damage(file)
+        for file in shutil.copytree(self.backups, damaged).rglob("*.increment"):
+            damage(file)
         plan = recover(cluster, 2, "--take-over")["plan"]
         self.assertLess(plan["revision"], written)
         self.assertIn("holdfastd restore", plan["warnings"][-1])
