@@ -38,16 +38,17 @@ pub struct BackupSurvey {
     /// The files that could not be used.
     unusable: Vec<String>,
     problems: Vec<String>,
+    /// The newest epoch that has replaced the one of this node.
+    successor: Option<u32>,
 }
 
 impl BackupSurvey {
     /// A dry run of the catching up, from a running standby's state. Files that it does not reach are judged by their manifests.
-    pub async fn preview(place: &Place, sealing: Arc<Sealing>, view: &View) -> io::Result<BackupSurvey> {
+    pub async fn preview(place: &Place, sealing: Arc<Sealing>, view: &View, node: u64) -> io::Result<BackupSurvey> {
         let (place, state) = (place.setting().map(str::to_owned), &view.state);
         let standing = Standing { state: state.in_epoch(state.recovery().started_epoch()), chain: view.chain };
         let surveyed = tokio::task::spawn_blocking(move || -> io::Result<BackupSurvey> {
-            let standbys = standing.state.members().standbys().collect();
-            let mut catch_up = CatchUp::new(&RealDisk, &sealing, standbys, &standing)?;
+            let mut catch_up = CatchUp::new(&RealDisk, &sealing, vec![node], &standing)?;
             let is_finished = Handle::current().block_on(catch_up.read_within(place.as_deref(), PREVIEW_TIMEOUT));
             if !is_finished {
                 catch_up
@@ -69,7 +70,7 @@ impl BackupSurvey {
 
     /// What to tell the operator of a timeline that starts at record `reached`, and leaves out these `standbys`.
     pub fn warnings(&self, reached: u64, standbys: Vec<u64>) -> Vec<String> {
-        let alternatives = Alternatives { reached, saved: self.newest(), standbys };
+        let alternatives = Alternatives { reached, saved: self.newest(), successor: self.successor, standbys };
         self.problems.iter().cloned().chain(alternatives.advice()).collect()
     }
 
@@ -91,6 +92,8 @@ pub(super) struct CatchUp<'a> {
     /// The files that were folded, in order.
     pub(super) increments: Vec<SnapshotReader>,
     pub(super) survey: BackupSurvey,
+    /// A location that takes longer for its first answer is taken to be lost.
+    pub(super) answer_timeout: Duration,
 }
 
 impl<'a> CatchUp<'a> {
@@ -105,6 +108,7 @@ impl<'a> CatchUp<'a> {
             followed: BackupSet::new(Vec::new()),
             increments: Vec::new(),
             survey: BackupSurvey::default(),
+            answer_timeout: SURVEY_TIMEOUT,
         })
     }
 
@@ -148,12 +152,16 @@ impl<'a> CatchUp<'a> {
     async fn read(&mut self, place: &str) -> Result<(), Box<dyn Error>> {
         const SILENT: &str = "it does not answer";
         let (cluster, epoch) = (hex::encode(&self.sealing.cluster()), self.standing.state.epoch());
-        let store = timeout(SURVEY_TIMEOUT, open_store(place)).await.map_err(|_| SILENT)??;
-        timeout(SURVEY_TIMEOUT, store.successions(&cluster, u32::MAX)).await.map_err(|_| SILENT)??;
+        let store = timeout(self.answer_timeout, open_store(place)).await.map_err(|_| SILENT)??;
+        let later =
+            timeout(self.answer_timeout, store.successions(&cluster, epoch.saturating_add(1))).await.map_err(|_| SILENT)??;
+        let signer = self.sealing.signer().public().to_string();
+        let successor = later.iter().find(|record| record.signer == signer && !record.is_revoked).map(|record| record.epoch);
+        self.survey.successor = successor;
         self.store = Some(store.clone());
         for _ in 0..LISTINGS_MAX {
             self.followed = files_of(&store, self.sealing, epoch).await?;
-            self.survey = BackupSurvey { entries: self.followed.entries.clone(), ..BackupSurvey::default() };
+            self.survey = BackupSurvey { entries: self.followed.entries.clone(), successor, ..BackupSurvey::default() };
             if self.survey.entries.is_empty() {
                 return Err(format!("{} has no snapshot of epoch {epoch}", store.place()).into());
             }

@@ -157,7 +157,7 @@ pub async fn restore(
     let mut report = report(&chosen, &folded, members.keys().copied().collect(), &plan);
     if plan.takeover.is_some() {
         let standbys = folded.standing.state.members().standbys().filter(|_| at == Point::Newest).collect();
-        report.warnings = Alternatives { reached: report.revision, saved: 0, standbys }.advice();
+        report.warnings = Alternatives { reached: report.revision, saved: 0, successor: None, standbys }.advice();
         report.warnings.extend(config.backup.to.is_none().then(|| NO_BACKUPS.to_owned()));
     }
     report.audit = audit_history::find(&chosen.store, &folded.standing.state).await.map_err(failed("list the audit backup"))?;

@@ -105,6 +105,8 @@ pub(super) struct Alternatives {
     pub(super) reached: u64,
     /// The newest record in the backup location, or 0.
     pub(super) saved: u64,
+    /// A later epoch in the backup location.
+    pub(super) successor: Option<u32>,
     /// Standbys that the chosen way does not use.
     pub(super) standbys: Vec<u64>,
 }
@@ -112,8 +114,14 @@ pub(super) struct Alternatives {
 impl Alternatives {
     /// The ways that may lose less, as sentences.
     pub(super) fn advice(&self) -> Vec<String> {
-        let Alternatives { reached, saved, standbys } = self;
+        let Alternatives { reached, saved, successor, standbys } = self;
         let mut advice = Vec::new();
+        if let Some(epoch) = successor {
+            advice.push(format!(
+                "epoch {epoch} has already replaced this node's data, and none of its changes are kept: use its nodes, or restore \
+                 its backup with `holdfastd restore`"
+            ));
+        }
         if !standbys.is_empty() {
             advice.push(format!(
                 "the cluster had the standbys {standbys:?}, which may have later records: if they survive, compare with \

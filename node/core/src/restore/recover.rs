@@ -25,6 +25,10 @@ use raft::timeline::{next_position, read_position};
 use raft::transport::grpc::PeerChannels;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// A new process may first have to fetch the credentials of an object store.
+const LOCATION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How to recover.
 pub struct RecoverOptions {
@@ -132,6 +136,7 @@ async fn go_on_alone(
     let (disk, id, unsealed) = (&*ambient.disk, config.node.id, local.custody.unsealed());
     let place = backup_location(config, &folded.standing.state);
     let mut catch_up = CatchUp::new(disk, &local.sealing, vec![id], &folded.standing).map_err(failed("read the backup"))?;
+    catch_up.answer_timeout = LOCATION_TIMEOUT;
     catch_up.run(place.as_deref(), &mut folded).await.map_err(failed("read the backup"))?;
     let (standing, state) = (&folded.standing, &folded.standing.state);
     let planner = Planner { ambient, standing, replaces: Vec::new(), intent: options.intent, reapply: Reapply::WithTokens };
