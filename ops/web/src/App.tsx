@@ -36,6 +36,7 @@ import { AccessReview } from "./pages/posture/AccessReview";
 import { CyclePage } from "./pages/posture/Cycle";
 import { Cycles } from "./pages/posture/Cycles";
 import { Expiry } from "./pages/posture/Expiry";
+import { Exposures } from "./pages/posture/Exposures";
 import { Findings } from "./pages/posture/Findings";
 import { Protection } from "./pages/protection/Protection";
 import { RotationPage } from "./pages/rotation/Rotation";
@@ -90,6 +91,7 @@ function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
     case "posture":
       if (second === "pdca") return name ? <CyclePage id={name} /> : <Cycles />;
       if (second === "review") return <AccessReview />;
+      if (second === "exposures") return <Exposures />;
       return second === "expiry" ? <Expiry /> : <Findings query={query} />;
     case "cluster":
       return <Cluster />;

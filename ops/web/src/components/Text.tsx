@@ -20,6 +20,7 @@ const TONES: [Tone, string[]][] = [
       "reviewed",
       "rotated",
       "replaced",
+      "signed-off",
       "new",
       "added",
       "active",

@@ -54,6 +54,7 @@ export async function views(cluster) {
     ["rule", "protection/rules", "Edit volume"],
     ["canaries", "protection/canaries"],
     ["posture", "posture"],
+    ["exposures", "posture/exposures"],
     ["access-review", "posture/review"],
     ["expiry", "posture/expiry"],
     ["cycles", "posture/pdca"],

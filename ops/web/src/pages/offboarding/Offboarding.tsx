@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import { change } from "../../api/client";
+import { api, change } from "../../api/client";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field } from "../../components/Form";
 import { Card, Empty, Notice, Page } from "../../components/Layout";
@@ -9,7 +9,7 @@ import { Badge, Message, Tags } from "../../components/Text";
 import { count, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { inventoryPath, revokeAll, type HeldItem, type Inventory } from "./inventory";
-import { SeenSecrets } from "./SeenSecrets";
+import { Checklist } from "./Checklist";
 
 const ACTIONS = [
   ["revoke", "Revoke", "Revoked"],
@@ -44,6 +44,26 @@ function ItemActions({ name, item: { id, detail, actions } }: { name: string; it
         </DialogButton>
       ))}
     </>
+  );
+}
+
+function AccountSignOff({ id, principals }: { id: string; principals: string[] }) {
+  const user = id.slice(id.indexOf(":") + 1);
+  return (
+    <DialogButton label="Sign off" about={id}>
+      <FormDialog
+        title={`Sign off ${id}?`}
+        submit="Sign off"
+        onSubmit={(form) =>
+          change("POST", api`/users/${user}/sign-off`, { principals, reason: form.text("reason") }).then(
+            () => `Signed off ${id}.`,
+          )
+        }
+      >
+        <p>You confirm that only {user} can log in with it. If you are not sure, reset the user instead.</p>
+        <Field label="Reason" name="reason" hint="It is recorded in the audit log with your name." required />
+      </FormDialog>
+    </DialogButton>
   );
 }
 
@@ -92,7 +112,12 @@ function Holdings(inventory: Inventory) {
             </>
           ),
           State: ({ active }) => <Badge tone={active ? "warn" : "plain"}>{active ? "active" : "inactive"}</Badge>,
-          Actions: (item) => <ItemActions name={name} item={item} />,
+          Actions: (item) =>
+            item.kind === "account" ? (
+              <AccountSignOff id={item.id} principals={inventory.principals} />
+            ) : (
+              <ItemActions name={name} item={item} />
+            ),
         }}
       />
       {omitted > 0 && (
@@ -124,7 +149,7 @@ function Contents({ name, onLabel }: { name: string; onLabel: (label: string) =>
             </p>
           )}
           <Holdings {...inventory} />
-          <SeenSecrets {...inventory} />
+          <Checklist {...inventory} />
         </>
       )}
     </Loaded>
@@ -136,7 +161,7 @@ export function Offboarding({ name }: { name: string }) {
   return (
     <Page
       title={`Offboard ${label}`}
-      summary="Revoke their credentials, pause or transfer what they set up, and then rotate what they have read."
+      summary="Revoke their credentials, pause or transfer what they set up, and then replace or sign off the values that they know."
       crumbs={[["Access", "#/access"]]}
       command={shell`holdfast offboard ${name}`}
     >

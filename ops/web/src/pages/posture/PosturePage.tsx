@@ -3,6 +3,7 @@ import { Page, Tabs } from "../../components/Layout";
 
 const TABS: [string, string][] = [
   ["Findings", "#/posture"],
+  ["Exposures", "#/posture/exposures"],
   ["Access review", "#/posture/review"],
   ["Expiry", "#/posture/expiry"],
   ["PDCA cycles", "#/posture/pdca"],
