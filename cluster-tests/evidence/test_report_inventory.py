@@ -110,4 +110,6 @@ class Inventory(ReportCase):
         self.sh("holdfast entity disable ana@example.org")
         self.expect_verdict("leavers", "exception", ANA, "secret-id")
         self.sh("holdfast offboard ana@example.org --revoke")
+        self.expect_verdict("leavers", "exception", ANA, "neither replaced nor signed off")
+        self.sh("holdfast offboard ana@example.org --sign-off secrets --reason 'it is public'")
         self.expect_verdict("leavers", "pass")

@@ -43,3 +43,18 @@ def test_offboarding_revokes_what_the_inventory_lists(root):
     root.offboarding.revoke(name, item.id)
     assert root.entities.get(name).disabled
     assert [(item.active, item.actions) for item in root.offboarding.get(name).items] == [(False, [])]
+
+
+@pytest.mark.usefixtures("configured")
+def test_what_a_leaver_knows_and_whom_they_invited_can_be_signed_off(root, cli, tmp_path):
+    name, token = f"{root.environment}-inviter", tmp_path / "token"
+    cli("policy", "put", name, "--allow", "*:*:create,identities")
+    cli("token", "create", name, "--policy", name, "--out", token)
+    cli("--token-file", token, "put", f"{root.environment}:key", "--generate", "32")
+    cli("--token-file", token, "user", "invite", f"{name}-guest", "--policy", name)
+    root.offboarding.revoke(name, f"tokens:{name}")
+    [exposure] = root.offboarding.exposures(name)
+    root.offboarding.sign_off(exposure, reason="unused")
+    assert [(one.state, one.sign_off_reason) for one in root.offboarding.exposures(name)] == [("signed-off", "unused")]
+    root.offboarding.sign_off_account(name, f"account:{name}-guest", reason="checked")
+    assert root.offboarding.get(name).items == []

@@ -35,7 +35,7 @@ impl ExposuresService {
             done.view.state.environment(&convert::environment(&message.environment)?)?;
         }
         let view = settled(&self.0).await;
-        let (mut exposures, covered) = if message.person.is_empty() {
+        let (mut exposures, mut covered) = if message.person.is_empty() {
             let mut covered = v1::Coverage { complete: true, to_ms: view.state.stamp().as_ms(), ..Default::default() };
             if let Some(why) = view.state.exposure_gap() {
                 let gap = v1::CoverageGap { kind: "missing".to_owned(), text: why.to_owned(), ..Default::default() };
@@ -52,6 +52,10 @@ impl ExposuresService {
         };
         exposures.retain(|entry| message.environment.is_empty() || entry.environment == message.environment);
         let omitted = exposures.len().saturating_sub(PAGE_SIZE) as u64;
+        if omitted > 0 {
+            let text = format!("the list is full, and further entries are left out: {omitted}");
+            coverage::add_gap(&mut covered, v1::CoverageGap { kind: "limit".to_owned(), text, ..Default::default() });
+        }
         exposures.truncate(PAGE_SIZE);
         Ok(v1::ListExposuresResponse { exposures, omitted, coverage: Some(covered), index: done.index })
     }

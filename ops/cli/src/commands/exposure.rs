@@ -73,9 +73,6 @@ pub(super) fn warn_of_gaps(session: &Session, list: &v1::ListExposuresResponse) 
     for gap in list.coverage.iter().flat_map(|covered| &covered.gaps) {
         session.out.warn(&format!("the list of secrets is incomplete: {}", gap.text));
     }
-    if list.omitted > 0 {
-        session.out.warn(&format!("secrets that are not listed, because the list is full: {}", list.omitted));
-    }
 }
 
 pub(super) fn place(entry: &v1::ExposedValue) -> String {

@@ -61,7 +61,7 @@ if TYPE_CHECKING:
         PendingApproval,
     )
     from ._edit_models import AccessChange, EditReport, FieldChange
-    from ._identity_models import Entity, EntityAlias, Group, GroupAlias, Inventory, InventoryItem
+    from ._identity_models import Entity, EntityAlias, ExposedValue, Group, GroupAlias, Inventory, InventoryItem
     from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
     from ._policy_models import PolicyDifference, PolicyUpgrade
     from ._posture_models import (
@@ -145,6 +145,7 @@ __all__ = [
     "EntityAlias",
     "EnvironmentViolationError",
     "ExpiryStatus",
+    "ExposedValue",
     "Exposure",
     "FieldChange",
     "Finding",

@@ -93,6 +93,9 @@ class Offboarding(Wrapper[AsyncOffboarding]):
     revoke = blocking(AsyncOffboarding.revoke)
     pause = blocking(AsyncOffboarding.pause)
     transfer = blocking(AsyncOffboarding.transfer)
+    exposures = blocking(AsyncOffboarding.exposures)
+    sign_off = blocking(AsyncOffboarding.sign_off)
+    sign_off_account = blocking(AsyncOffboarding.sign_off_account)
 
 
 class Objects(Wrapper[AsyncObjects]):

@@ -93,7 +93,10 @@ class Grant:
 
 @dataclass(frozen=True)
 class Exposure:
-    """A version that was read under a grant. `state` is `exposed`, `rotating`, `needs-replacement`, `rotated` or `replaced`."""
+    """A version that was read under a grant.
+
+    `state` is `exposed`, `rotating`, `needs-replacement`, `rotated`, `replaced` or `signed-off`.
+    """
 
     environment: str
     path: str

@@ -81,3 +81,18 @@ class Inventory:
     items: list[InventoryItem]
     omitted: int
     unknown_owner: list[str]
+
+
+@dataclass(frozen=True)
+class ExposedValue:
+    """`state` is `open`, `rotating`, `signed-off`, `replaced`, `deleted`, or `known` before a person leaves."""
+
+    environment: str
+    path: str
+    version: int
+    cause: str
+    detail: str
+    state: str
+    manual_reason: str
+    signed_off_by: str
+    sign_off_reason: str

@@ -33,7 +33,6 @@ impl Checklist {
                 Err(failure) => return Checklist { list, error: Some(failure.why().to_owned()) },
             };
             list.exposures.extend(found.exposures.into_iter().filter(|entry| listed.insert((place(entry), entry.cause.clone()))));
-            list.omitted = list.omitted.max(found.omitted);
             let gaps = &mut list.coverage.get_or_insert_default().gaps;
             for gap in found.coverage.into_iter().flat_map(|covered| covered.gaps) {
                 if !gaps.iter().any(|known| known.text == gap.text) {

@@ -1,7 +1,8 @@
 """Offboarding a person."""
 
 from .. import _wire
-from .._identity_models import Inventory, InventoryItem
+from .._audit_models import AuditList
+from .._identity_models import ExposedValue, Inventory, InventoryItem
 from .._models import parse
 from .._transport import Transport
 
@@ -33,6 +34,21 @@ class AsyncOffboarding:
     async def transfer(self, name: str, item: str, *, to: str) -> None:
         """Gives a route, store, connection, schedule or pipeline a new owner."""
         await self._apply(name, item=item, action="transfer", new_owner=to)
+
+    async def exposures(self, name: str | None = None) -> AuditList[ExposedValue]:
+        """The values that the person has read or entered. Without a name, all exposed values that are in use."""
+        answer = await self._transport.call("GET", f"/exposures{_wire.query({'person': name})}")
+        return AuditList((parse(ExposedValue, one) for one in answer["exposures"]), answer.get("coverage"))
+
+    async def sign_off(self, exposure: ExposedValue, *, reason: str) -> None:
+        """Accepts that an exposed value stays in use. Fails if the secret has changed since it was listed."""
+        url = f"/environments/{_wire.url_name(exposure.environment)}/exposures/sign-off/{_wire.url_path(exposure.path)}"
+        await self._transport.call("POST", url, {"version": exposure.version, "causes": [exposure.cause], "reason": reason})
+
+    async def sign_off_account(self, name: str, item: str, *, reason: str) -> None:
+        """Confirms that the person cannot use an `account` that they created or reset."""
+        body = {"principals": (await self.get(name)).principals, "reason": reason}
+        await self._transport.call("POST", f"/users/{_wire.url_name(item.removeprefix('account:'))}/sign-off", body)
 
     async def _apply(self, name: str, **body: str) -> None:
         await self._transport.call("POST", f"/offboarding/{_wire.url_path(name)}", body)
