@@ -93,11 +93,15 @@ class Exposures(Case):
     def test_a_restore_brings_back_the_exposure_with_the_value(self):
         lost = self.cluster
         self.store("key")
-        self.sh("holdfast snapshot save --name early")
+        self.store("read-later")
+        self.sh("holdfast policy put staff --allow '*:*:read'")
+        self.user("ana", "--policy staff")
+        self.sh("holdfast snapshot save --name early && holdfast get read-later --token-file ana.token")
         self.leak("key")
         self.store("key")
         self.assertEqual(self.listed(), {})
-        lost.settled(saved=self.records("--operation secret.put")[0]["seq"])
+        last, copies = self.records("--operation secret.put")[0]["seq"], "audit/*/*.records"
+        until("all is backed up", lambda: any(int(file.name.split("-")[1]) >= last for file in lost.backups.glob(copies)))
         lost.kill(1)
         restored = RestoredCluster(lost, lost.kit / "node1", 1, "--name", "early")
         self.addCleanup(restored.kill, *restored.ids)
@@ -105,3 +109,5 @@ class Exposures(Case):
         self.assertIn("a scan has found it", self.fails(12, "", "holdfast posture --kind exposed").stdout)
         self.sh("holdfast exposure sign-off key --reason 'the vendor revoked it' && holdfast posture --kind exposed")
         self.assertIn("the vendor revoked it", str(self.records("--operation exposure.sign-off")))
+        self.sh("holdfast user disable ana")
+        until("the read that was not restored is listed", lambda: "read-later" in self.sh("holdfast exposure list"), 180)

@@ -4,6 +4,7 @@ mod listing;
 mod service;
 mod summary;
 mod task;
+mod unrestored;
 
 pub(crate) use task::settled;
 

@@ -1,6 +1,6 @@
 //! The leader's task: it records what leavers know, summarizes records before they are archived, and makes room.
 
-use super::summary;
+use super::{summary, unrestored};
 use crate::feature::FeatureContext;
 use node_core::engine::View;
 use node_core::status::Refused;
@@ -68,7 +68,8 @@ pub(super) async fn submit(services: &ServiceContext, step: ExposuresUpkeep) -> 
 async fn search_leavers(services: &ServiceContext) -> Reply<()> {
     let pending: Vec<_> = services.view().state.areas().exposures.pending().map(|(name, left)| (name.clone(), left)).collect();
     for (leaver, left) in pending {
-        let known = known_values::of(services, &leaver, Stamp(0)).await?;
+        let mut known = known_values::of(services, &leaver, Stamp(0)).await?;
+        unrestored::add_reads(services, &leaver, &mut known).await;
         let mut rest = known_values::to_record(&services.view().state, &known, &ExposureCause::Leaver(leaver.clone()));
         let mut is_last = false;
         while !is_last {

@@ -90,15 +90,19 @@ impl Report {
         }
         if self.is_complete() {
             out.note(&format!("the offboarding of {name} is complete: no item or secret is open"));
+        } else if self.is_closed() {
+            out.note("no listed item or secret is open, but the list has gaps");
         }
         out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {word}` shows these"));
         Ok(())
     }
 
     fn is_complete(&self) -> bool {
-        let Checklist { list, error } = &self.checklist;
-        let is_covered = error.is_none() && list.coverage.iter().all(|covered| covered.gaps.is_empty());
-        is_covered && self.inventory.remaining.is_empty() && self.checklist.open().next().is_none()
+        self.is_closed() && self.checklist.list.coverage.iter().all(|covered| covered.gaps.is_empty())
+    }
+
+    fn is_closed(&self) -> bool {
+        self.checklist.error.is_none() && self.inventory.remaining.is_empty() && self.checklist.open().next().is_none()
     }
 
     fn tables(&self, out: &mut dyn Write) -> io::Result<()> {

@@ -1,0 +1,42 @@
+//! What a leaver has read in the records that a restore or a promotion left behind.
+
+use node_core::archive::{Unreached, UnrestoredSearch};
+use node_domain::State;
+use node_domain::areas::exposures::{Access, BATCH_SIZE, ValueId};
+use node_domain::ids::{EnvironmentName, PrincipalName, SecretId};
+use node_services::api::known_values::KnownValues;
+use node_services::request::ServiceContext;
+use proto_record::leaf::{Leaf, Outcome};
+use std::time::Duration;
+
+/// A backup location that is down must not hold back the leaver's other exposures.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Adds what the audit backup shows. It may lack the last records, so answers state the restore as a gap in any case.
+pub(super) async fn add_reads(services: &ServiceContext, leaver: &PrincipalName, known: &mut KnownValues) {
+    if services.view().state.recovery().timelines().is_empty() {
+        return;
+    }
+    match tokio::time::timeout(TIMEOUT, search(services, leaver, known)).await {
+        Ok(Ok(()) | Err(Unreached::NoBackup)) => {}
+        Ok(Err(why)) => tracing::warn!(%why, "unrestored audit records could not be searched for a leaver's reads"),
+        Err(_) => tracing::warn!("the search of unrestored audit records for a leaver's reads timed out"),
+    }
+}
+
+async fn search(services: &ServiceContext, leaver: &PrincipalName, known: &mut KnownValues) -> Result<(), Unreached> {
+    let (view, actor) = (services.view(), leaver.to_string());
+    let mut search = UnrestoredSearch::new(services.archive.clone(), Box::new(move |leaf| leaf.actor == actor), false).await?;
+    while let Some(found) = search.next(BATCH_SIZE).await? {
+        known.extend(found.iter().filter_map(|(_, leaf)| read_value(&view.state, leaf)).map(|value| (value, Access::Read)));
+    }
+    Ok(())
+}
+
+fn read_value(state: &State, leaf: &[u8]) -> Option<ValueId> {
+    let leaf = Leaf::decode(leaf).ok()?;
+    let is_read = leaf.outcome == Outcome::Done && Access::of(leaf.operation) == Some(Access::Read);
+    let version = state.held_version(&EnvironmentName::parse(leaf.environment).ok()?, SecretId(leaf.secret), leaf.version)?;
+    // The new timeline gives out the ids of lost secrets again.
+    (is_read && version.created.0 <= leaf.stamp_us).then(|| ValueId::of(SecretId(leaf.secret), version))
+}
