@@ -91,8 +91,9 @@ def rehearse(regions: testkit.Regions, operator: Operator) -> None:
     cluster.kill(3)
     # Only a debug build has this fault. With a release build, the next command repeats a finished one.
     operator.attempt(f"HOLDFAST_FAULT='rejoin: moved aside' {rejoin}")
-    listed = "".join(operator.run(rejoin, node) for node in regions.primary)
-    expect("app/unreplicated" in listed, "the last write of the old side is not listed")
+    listed = [operator.run(rejoin, node) for node in regions.primary]
+    expect("verified records" in listed[0], "the repeated command does not show the branch")
+    expect("app/unreplicated" in listed[-1], "the last write of the old side is not listed")
     cluster.launch(3)
     cluster.wait(*regions.primary)
     operator.run(rejoin)

@@ -45,7 +45,7 @@ class Planner(Case):
         with new:
             self.assertEqual(new.get("app/key"), "second")
             old.wait_fenced(1)
-        self.assertRaisesRegex(RuntimeError, "needs an empty data directory", new.run, *restore, program="holdfastd")
+        self.assertRaisesRegex(RuntimeError, "needs an empty data directory", new.run, *restore, "--epoch=1", program="holdfastd")
 
     def test_a_recovery_catches_up_from_the_backup_and_the_old_machine_rejoins_once(self):
         cluster = Cluster(1, f"backup.to={self.location}", "backup.continuous_every_ms=200", home=self.home)

@@ -76,6 +76,9 @@ impl Rejoin {
             branch = local.keep_branch(&client, &listed, false).await?;
             is_standby = branch.is_some();
             admit(&client, &old, is_standby).await?;
+        } else if let Some(kept) = listed.branches.iter().rfind(|kept| kept.nodes.contains(&id)) {
+            // The interrupted run may not have shown what was lost.
+            branch = Some(branches::verify(&client, kept.epoch).await?);
         }
         if !has_begun || old.is_fenced {
             set_aside(&local, Some(epoch))?;
