@@ -1,5 +1,6 @@
 //! What a journal record means to the detector.
 
+use super::table::key_of;
 use crate::areas::AreaEvent;
 use crate::areas::protection::{ProtectionEvent, Restriction};
 use crate::decide::FOUNDER;
@@ -79,6 +80,11 @@ impl<'a> Access<'a> {
     /// Whether measures and limits apply to its principal. Records without a token are Holdfast's own work, such as a push to a store.
     pub(super) fn is_restrictable(&self) -> bool {
         !self.is_break_glass && self.leaf.accessor != [0; 12]
+    }
+
+    /// The same for all records of one request, whose stamps rise with their numbers. Its id alone is not enough, since clients choose it.
+    pub(super) fn request_key(&self) -> u64 {
+        key_of((self.leaf.request, self.leaf.stamp_us.wrapping_sub(self.leaf.seq)))
     }
 
     /// Its environment and subject.
