@@ -1,6 +1,7 @@
 //! The work that moves old records: the leader brings them to the store, and every node lets go of its own once it has seen them there.
 
 use super::{Archive, Unreached};
+use crate::backups::AuditBackup;
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::archive::{ArchiveUpkeep, ArchivedSegment};
 use node_domain::command::Upkeep;
@@ -152,6 +153,8 @@ impl Mover {
         drop(scratch);
         // As everybody else will read it.
         archive.open(segment).await.map_err(text)?;
+        // The audit backup can get these records only while they are on the nodes. It reports its own failures.
+        let _ = tokio::time::timeout(TELLING, archive.copy_new(segment.last.0)).await;
         let upkeep = Upkeep::Area(AreaUpkeep::Archive(ArchiveUpkeep::Stored(segment)));
         let told = archive.engine.submit_own("archive", Command::Upkeep(Box::new(upkeep)), TELLING).await;
         // Where nobody knows whether it was told, the next look at the state does.

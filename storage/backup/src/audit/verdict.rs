@@ -95,9 +95,11 @@ impl Store {
                 let successions = self.successions(&hex::encode(&scope.cluster), 0).await?;
                 let is_beginning = candidates.is_empty() && successions.iter().any(|restore| restore.revision == at.record);
                 // Only the key shows where the newest segment ends.
-                let may_be_archived =
-                    scope.identity_key.is_none() && !segments.is_empty() && files.iter().all(|file| file.first > at.record);
-                problem = (!is_beginning && !may_be_archived).then(|| fault.to_string());
+                let may_be_archived = scope.identity_key.is_none() && !segments.is_empty();
+                let begins_later = files.iter().all(|file| file.first > at.record);
+                let is_complete = is_beginning || (may_be_archived && begins_later);
+                let hint = if may_be_archived { "; add --seal-file to look for it in the archive" } else { "" };
+                problem = (!is_complete).then(|| format!("{fault}{hint}"));
                 break;
             }
         }
