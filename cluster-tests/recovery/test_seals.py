@@ -24,7 +24,8 @@ class SealedCluster(Cluster):
     """Its nodes get the environment of its clients, which has the settings of the seals."""
 
     def command(self, node):
-        return ["env", *(f"{name}={value}" for name, value in self.variables.items()), *super().command(node)]
+        variables = self.variables | {"SOFTHSM2_CONF": f"{self.home}/node-tokens.conf"}
+        return ["env", *(f"{name}={value}" for name, value in variables.items()), *super().command(node)]
 
 
 class SealCase(Case):
@@ -38,6 +39,8 @@ class SealCase(Case):
         self.addCleanup(cluster.stop)
         home = cluster.home
         (home / "tokens").mkdir()
+        (home / "node-tokens").mkdir()
+        (home / "node-tokens.conf").write_text(f"directories.tokendir = {home}/node-tokens\n")
         for name, text in {
             "SOFTHSM2_CONF": f"directories.tokendir = {home}/tokens\n",
             "HOLDFAST_SEAL_PKCS11_PIN_FILE": f"{PIN}\n",
@@ -62,10 +65,15 @@ class SealCase(Case):
         for number, label in enumerate(["seal", "other"]):
             self.sh(f"openssl rand -hex 16 | head -c 32 > {label}.aes")
             self.sh(f"softhsm2-util --import {label}.aes --aes --token hsm --label {label} --id 0{number} --pin {PIN}")
+        self.copy_token_to_node()
+
+    def copy_token_to_node(self):
+        """SoftHSM rewrites a token's file at each login, and another process that starts meanwhile finds no token."""
+        self.sh(f"cd {self.cluster.home} && cp -r tokens copied && mv copied/* node-tokens && rmdir copied")
 
     def remove_token(self):
         """In one step, because the node opens the token every second."""
-        self.sh(f"mv {self.cluster.home}/tokens/* .")
+        self.sh(f"mv {self.cluster.home}/node-tokens/* . && rm -r {self.cluster.home}/tokens/*")
 
     def seals(self):
         return self.json("holdfast key status")["seal"]["seals"]
@@ -151,6 +159,7 @@ class KeyRotation(SealCase):
             self.sh(f"{tool} --import {file} --aes --token hsm --label {label} --id 0{number}")
         self.remove_token()
         self.sh(f"mv staged/* {self.cluster.home}/tokens")
+        self.copy_token_to_node()
 
     def test_the_seal_follows_each_key_and_shares_copies_and_backups_keep_working(self):
         self.cluster.launch()
@@ -287,5 +296,6 @@ class Rekey(SealCase):
         self.sh('mkdir staged && echo "directories.tokendir = $PWD/staged" > staged.conf')
         self.sh(f"SOFTHSM2_CONF=$PWD/staged.conf softhsm2-util --init-token --free --label hsm --pin wrong-pin --so-pin {PIN}")
         self.sh(f"mv staged/* {self.cluster.home}/tokens")
+        self.copy_token_to_node()
         # The new token would accept it.
         self.assertIn("rejected the PIN", self.attempt(f"holdfast operator rekey --kms {HSM}").stderr)
