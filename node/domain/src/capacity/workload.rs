@@ -91,14 +91,14 @@ pub(super) static CAPS: &[Cap] = &[
     Cap {
         name: "all-wrappings",
         max: limits::WRAPPED_MAX,
-        command: "audit totals --since 1d",
+        command: "audit query --since 1h",
         remedy: "wrap with a shorter TTL",
         measure: |state, meter| meter.total(wrappings(state, meter.now).count()),
     },
     Cap {
         name: "all-wrapped-bytes",
         max: limits::ALL_WRAPPED_BYTES_MAX,
-        command: "audit totals --since 1d",
+        command: "audit query --since 1h",
         remedy: "unwrap some, or wrap with a shorter TTL",
         measure: |state, meter| meter.total(wrappings(state, meter.now).map(|(_, bytes)| bytes).sum()),
     },
@@ -154,7 +154,7 @@ pub(super) static CAPS: &[Cap] = &[
     Cap {
         name: "all-ssh-passwords",
         max: limits::SSH_PASSWORDS_MAX,
-        command: "audit totals --since 1d",
+        command: "audit query --since 1h",
         remedy: "revoke unused ones, or shorten their TTL",
         measure: |state, meter| meter.total(ssh_passwords(state, meter.now).count()),
     },

@@ -1,5 +1,6 @@
 //! What a journal record means to the detector.
 
+use super::counter::period;
 use super::table::key_of;
 use crate::areas::AreaEvent;
 use crate::areas::protection::{ProtectionEvent, Restriction};
@@ -7,6 +8,7 @@ use crate::decide::FOUNDER;
 use crate::event::Event;
 use crate::guard::network_of;
 use crate::ids::{PrincipalName, Stamp};
+use crate::limits;
 use crate::operation::{Effect, Operation};
 use crate::rejection::Rejection;
 use ipnet::IpNet;
@@ -85,6 +87,12 @@ impl<'a> Access<'a> {
     /// The same for all records of one request, whose stamps rise with their numbers. Its id alone is not enough, since clients choose it.
     pub(super) fn request_key(&self) -> u64 {
         key_of((self.leaf.request, self.leaf.stamp_us.wrapping_sub(self.leaf.seq)))
+    }
+
+    /// The same for denials that count as one: those of a request, or the writes of a minute, as in an import to the wrong place.
+    pub(super) fn denial_key(&self) -> u64 {
+        let is_write = self.leaf.operation == Operation::SecretPut as u16;
+        if is_write { key_of(period(self.now, limits::BURST_WINDOW_MS)) } else { self.request_key() }
     }
 
     /// Its environment and subject.

@@ -18,7 +18,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 pub(super) struct Profile {
     /// 0 until its first record.
     first_seen: Stamp,
-    /// The requests of its last denial and its last read.
+    /// The keys of its last denial and its last read.
     last_denial: u64,
     last_read: u64,
     denials: Counter,
@@ -46,13 +46,13 @@ impl Profile {
         if self.first_seen == Stamp(0) {
             (self.first_seen, self.last_moved) = (access.now, access.now);
         }
-        let request = access.request_key();
-        if matches!(access.kind, AccessKind::Denial | AccessKind::Violation) && self.last_denial != request {
-            self.last_denial = request;
+        if matches!(access.kind, AccessKind::Denial | AccessKind::Violation) && self.last_denial != access.denial_key() {
+            self.last_denial = access.denial_key();
             self.count_denial(evaluation);
         }
         self.check_network(evaluation, users);
         if access.kind == AccessKind::Read {
+            let request = access.request_key();
             let is_new_request = std::mem::replace(&mut self.last_read, request) != request;
             // Replicas with one token behind one address look like one client, so a repeated bulk read counts once.
             if repetition == Repetition::No || (repetition == Repetition::BySameClient && is_new_request) {

@@ -39,23 +39,27 @@ pub(crate) fn printable(text: &str) -> String {
 /// Denials of the last minute, as the leader remembers them. They go with the leader: a burst is noticed by whoever saw it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Recent {
-    /// By principal, or by address where no valid token was shown: since when, and how many. Invariant: bounded.
-    denials: HashMap<String, (Stamp, u32)>,
+    /// By principal, or by address where no valid token was shown: since when, how many, and whether one was a write.
+    /// Invariant: bounded.
+    denials: HashMap<String, (Stamp, u32, bool)>,
 }
 
 impl Recent {
-    /// Counts a denied request; `true` when they have become a burst just now.
-    fn denied(&mut self, who: &str, now: Stamp) -> bool {
+    /// Counts a denied request; `true` when they have become a burst just now. Writes count once: an import makes one for each key.
+    fn denied(&mut self, who: &str, now: Stamp, is_write: bool) -> bool {
         let expired = |since: Stamp| now >= since.plus_ms(limits::BURST_WINDOW_MS);
         if self.denials.len() >= limits::BURST_PRINCIPALS_MAX && !self.denials.contains_key(who) {
-            self.denials.retain(|_, (since, _)| !expired(*since));
+            self.denials.retain(|_, (since, ..)| !expired(*since));
             if self.denials.len() >= limits::BURST_PRINCIPALS_MAX {
                 self.denials.clear();
             }
         }
-        let (since, denied) = self.denials.entry(who.to_owned()).or_insert((now, 0));
+        let (since, denied, has_write) = self.denials.entry(who.to_owned()).or_insert((now, 0, false));
         if expired(*since) {
-            (*since, *denied) = (now, 0);
+            (*since, *denied, *has_write) = (now, 0, false);
+        }
+        if is_write && std::mem::replace(has_write, true) {
+            return false;
         }
         *denied = denied.saturating_add(1);
         *denied == limits::BURST_DENIALS
@@ -71,7 +75,7 @@ pub(crate) fn of_decision(
     events: &[Event],
 ) -> Vec<Event> {
     let mut noticed = Vec::new();
-    let mut is_denied = false;
+    let mut denied = None;
     for event in events {
         noticed.extend(super::noteworthy::of_event(state, context, token, event));
         if let (Event::Identity(event), Some(token)) = (event, token) {
@@ -79,12 +83,12 @@ pub(crate) fn of_decision(
             noticed.extend(people::role_record(state, token, event, context.stamp));
         }
         let Event::Refused { operation, rejection, .. } = event else { continue };
-        is_denied |= rejection.is_denial();
+        denied = denied.or(rejection.is_denial().then_some(*operation));
         let raised = of_rejection(state, context.stamp, token, *operation, rejection);
         noticed.extend(raised.filter(|raised| !noticed.iter().any(|known| concerns_same(known, raised))));
     }
-    if is_denied {
-        noticed.extend(of_denials(state, context, token, recent));
+    if let Some(operation) = denied {
+        noticed.extend(of_denials(state, context, token, recent, operation));
     }
     if let (Some(token), Some(address)) = (token, context.address) {
         noticed.extend(of_address(state, &token.principal, address, context.stamp));
@@ -111,8 +115,12 @@ fn of_rejection(state: &State, now: Stamp, token: Option<&Token>, operation: Ope
             let earlier = state.guard.outbox.repeated(AlertKind::Violation, &concerns, now);
             let is_persistent = earlier.is_some_and(|alert| alert.count + 1 >= u64::from(limits::BURST_DENIALS));
             // Below this level, a note would keep a later critical alert from its sinks.
-            let is_note =
-                state.members().level() >= MAINTENANCE_LEVEL && !is_persistent && is_likely_mistake(state, token, operation);
+            let is_mistake = state.members().level() >= MAINTENANCE_LEVEL && is_likely_mistake(state, token, operation);
+            if is_mistake && operation == Operation::SecretPut && earlier.is_some() {
+                // An import is one attempt.
+                return None;
+            }
+            let is_note = is_mistake && !is_persistent;
             alert(state, AlertKind::Violation, if is_note { Severity::Note } else { Severity::Critical }, &concerns, text)
         }
         Rejection::Throttled { what, .. } => {
@@ -137,13 +145,19 @@ fn is_likely_mistake(state: &State, token: Option<&Token>, operation: Operation)
     }
 }
 
-fn of_denials(state: &State, context: &Context, token: Option<&Token>, recent: &mut Recent) -> Option<Event> {
+fn of_denials(
+    state: &State,
+    context: &Context,
+    token: Option<&Token>,
+    recent: &mut Recent,
+    operation: Operation,
+) -> Option<Event> {
     let who = match (token, context.address) {
         (Some(token), _) => token.principal.to_string(),
         (None, Some(address)) => format!("address {address}"),
         (None, None) => "an unauthenticated client".to_owned(),
     };
-    if !recent.denied(&who, context.stamp) {
+    if !recent.denied(&who, context.stamp, token.is_some() && operation == Operation::SecretPut) {
         return None;
     }
     let text = format!("{who} was denied {} times or more within a minute", limits::BURST_DENIALS);
