@@ -43,7 +43,7 @@ class Node(Cluster):
 
     def await_crl(self):
         def is_current():
-            text = self.sh("date +%s -d \"$(holdfast pki crl web | openssl crl -noout -lastupdate | cut -d= -f2)\"")
+            text = self.sh('date +%s -d "$(holdfast pki crl web | openssl crl -noout -lastupdate | cut -d= -f2)"')
             return abs(int(text) - FakeClock.now()) < 3600
 
         until("the CRL has today's date", is_current, pause=1)
@@ -99,8 +99,8 @@ def test_the_hours_of_a_policy_are_those_of_the_clock(node):
 
 
 def test_an_ssh_certificate_is_valid_now(node):
-    node.sh("holdfast ssh ca create; holdfast ssh role put deploy --user deploy; ssh-keygen -q -t ed25519 -N '' -f id")
-    shown = node.sh("holdfast ssh sign deploy id.pub > id-cert.pub; ssh-keygen -L -f id-cert.pub")
+    node.sh("holdfast ssh create; holdfast ssh role put deploy --user deploy; ssh-keygen -q -t ed25519 -N '' -f id")
+    shown = node.sh("holdfast ssh sign deploy id.pub; ssh-keygen -L -f id-cert.pub")
     start, end = re.search(r"Valid: from (\S+) to (\S+)", shown).groups()
     assert start <= time.strftime("%FT%T", time.gmtime()) < end
 
