@@ -11,7 +11,7 @@ const TASK: PeriodicTask =
 pub(super) async fn run(context: FeatureContext) {
     let FeatureContext { services, replica, clock, .. } = context;
     run_periodically(services.engine.clone(), replica, TASK, move |_, view| {
-        let steps = view.state.idle_identity_steps(clock.log_time(&view.state));
+        let steps = view.state.idle_identity_steps(clock.times(&view.state));
         steps.into_iter().take(STEPS_MAX).map(AreaUpkeep::Entities).collect()
     })
     .await;

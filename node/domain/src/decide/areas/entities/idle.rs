@@ -7,7 +7,7 @@ use super::external_groups::with_members;
 use super::{ALL, changed, done};
 use crate::areas::entities::{Change, EntitiesUpkeep, EntityId, Entry};
 use crate::decide::{Context, Decided};
-use crate::ids::{PrincipalName, Stamp};
+use crate::ids::{PrincipalName, Stamp, Times};
 use crate::limits;
 use crate::operation::{MAINTENANCE_LEVEL, Operation};
 use crate::rejection::Rejection;
@@ -19,7 +19,8 @@ use std::collections::BTreeSet;
 impl State {
     /// The steps that remove idle CI identities. It may look at every entity and token.
     #[must_use]
-    pub fn idle_identity_steps(&self, now: Stamp) -> Vec<EntitiesUpkeep> {
+    pub fn idle_identity_steps(&self, times: Times) -> Vec<EntitiesUpkeep> {
+        let (now, retention) = (times.log, times.retention.as_stamp());
         if self.members().level() < MAINTENANCE_LEVEL {
             return Vec::new();
         }
@@ -37,7 +38,8 @@ impl State {
             }
         }
         if known.count() >= limits::ENTITY_ENTRIES_MAX / 2 {
-            let idle = known.entries().map(|entry| entry.id).filter(|id| is_disposable(self, *id, now) && !in_use.contains(id));
+            let idle =
+                known.entries().map(|entry| entry.id).filter(|id| is_disposable(self, *id, retention) && !in_use.contains(id));
             let idle: Vec<_> = idle.take(limits::ENTITY_CHANGES_MAX / 2).collect();
             if !idle.is_empty() {
                 steps.push(EntitiesUpkeep::DeleteIdle(idle));
@@ -67,7 +69,7 @@ pub(super) fn remove_members(state: &State, context: &Context, group: EntityId, 
 
 pub(super) fn delete(state: &State, context: &Context, entities: &[EntityId]) -> Decided {
     let known = &state.areas.entities;
-    let idle = entities.iter().copied().filter(|id| is_disposable(state, *id, context.stamp));
+    let idle = entities.iter().copied().filter(|id| is_disposable(state, *id, context.retention.as_stamp()));
     let changes: Vec<_> = idle.flat_map(|id| known.needing(id).map(|alias| alias.id).chain([id])).map(Change::Drop).collect();
     if changes.is_empty() {
         return Err(no_longer_idle());

@@ -4,6 +4,7 @@ use super::*;
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::entities::EntitiesUpkeep;
 use node_domain::command::Upkeep;
+use node_domain::ids::Times;
 use node_domain::limits::{GROUP_MEMBERS_MAX, IDENTITY_IDLE_MS};
 use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::policy::Rule;
@@ -26,7 +27,7 @@ fn submitted(step: EntitiesUpkeep) -> Request {
 fn swept_after(ms: u64) -> Fact {
     Box::new(move |world| {
         later_ms(ms)(world);
-        let steps = world.state.idle_identity_steps(world.now);
+        let steps = world.state.idle_identity_steps(Times::at(world.now));
         world.establish_all(steps.into_iter().map(submitted));
     })
 }
@@ -49,7 +50,7 @@ fn an_idle_job_leaves_its_group_and_returns_with_its_entity_while_people_and_act
 #[test]
 fn a_login_after_the_plan_keeps_its_membership() {
     let world = with_ci().and(member("main", "ci")).and(later_ms(IDENTITY_IDLE_MS + DAY_MS));
-    let step = world.state.idle_identity_steps(world.now).remove(0);
+    let step = world.state.idle_identity_steps(Times::at(world.now)).remove(0);
     world.and(member("main", "ci")).when("nobody", submitted(step)).then_fails_with("meanwhile");
 }
 
