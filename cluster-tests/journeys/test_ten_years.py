@@ -1,6 +1,6 @@
 """A company runs for ten years, with clock jumps in both directions. Its operator does only what the posture list says.
 
-The operator comes every four weeks. The short form skips to the last three visits, so its credentials last ten years.
+The operator comes every four weeks. The short form skips to the last two visits, so its credentials last ten years.
 HOLDFAST_AGEING=long makes every visit, and ends with the journeys that can run only once.
 """
 
@@ -15,10 +15,10 @@ from testkit import FakeClock, until
 from time_travel import set_clock
 
 IS_LONG = os.environ.get("HOLDFAST_AGEING") == "long"
-VISITS = range(13, 3654, 28) if IS_LONG else [3597, 3625, 3653]
+VISITS = range(13, 3654, 28) if IS_LONG else [3625, 3653]
 # About once a year the clocks jump, and the team's journeys run.
 EVENTFUL = VISITS[::-13]
-SECRET_ID_DAYS = 365 if IS_LONG else 3650
+SECRET_ID_DAYS, CA_DAYS = (365, 1500) if IS_LONG else (3650, 3680)
 JUMPS_DAYS = [2.1, -9.3]
 
 
@@ -36,7 +36,7 @@ def team(clock, issuer, tmp_path):
         team.sh(
             ADMIN,
             f"""holdfast machine secret-id create billing --ttl {SECRET_ID_DAYS}d --out billing.secret-id
-            holdfast pki create web --common-name Root; holdfast pki ca web > web-ca.pem
+            holdfast pki create web --common-name Root --ttl {CA_DAYS}d; holdfast pki ca web > web-ca.pem
             holdfast pki role put web server --domain example.org""",
         )
         yield team

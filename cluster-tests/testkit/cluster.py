@@ -105,7 +105,7 @@ class Cluster:
             with self.log(node).open("ab") as log:
                 # Parsing the system's trust store takes long in a debug build, and no test reaches a public server.
                 trust = {"SSL_CERT_FILE": self.variables.get("SSL_CERT_FILE", TRUST_STORE), "SSL_CERT_DIR": ""}
-                variables = os.environ | trust | self.node_variables.get(node, {})
+                variables = os.environ | FakeClock.variables | trust | self.node_variables.get(node, {})
                 self.nodes[node] = subprocess.Popen(self.command(node), env=variables, stdout=log, stderr=log)
 
     def start(self) -> None:

@@ -1,6 +1,5 @@
 """Another time of day for a test's processes, by libfaketime. The machine's clock and monotonic clocks stay real."""
 
-import os
 import shutil
 import tempfile
 import time
@@ -11,9 +10,9 @@ LIBRARY = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
 
 
 class FakeClock:
-    """Applies to the servers that start, and to the clients of the clusters that are created, within its `with` block.
+    """Applies to the nodes, clients, load balancers and OIDC providers that are created within its `with` block.
 
-    The test's own process and Go programs keep the real time.
+    The test's own process and other servers keep the real time: OpenLDAP crashes under libfaketime.
     """
 
     # Empty outside a block.
@@ -22,8 +21,6 @@ class FakeClock:
 
     def __enter__(self) -> "FakeClock":
         self._file = Path(tempfile.mkdtemp(prefix="holdfast-clock-"), "offset")
-        # Databases run as another user.
-        self._file.parent.chmod(0o755)
         self.set(0)
         FakeClock.variables = {
             "LD_PRELOAD": str(LIBRARY),
@@ -35,12 +32,9 @@ class FakeClock:
             "FAKETIME_FORCE_MONOTONIC_FIX": "0",
             "NO_FAKE_STAT": "1",
         }
-        os.environ.update(FakeClock.variables)
         return self
 
     def __exit__(self, *_: object) -> None:
-        for name in FakeClock.variables:
-            del os.environ[name]
         FakeClock.variables, FakeClock._offset_s = {}, 0
         shutil.rmtree(self._file.parent)
 
@@ -58,5 +52,4 @@ class FakeClock:
         FakeClock._offset_s = round(days * 86_400)
         new = self._file.with_suffix(".new")
         new.write_text(f"{FakeClock._offset_s:+}\n")
-        new.chmod(0o644)
         new.replace(self._file)

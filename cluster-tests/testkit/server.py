@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 from typing import TypeVar
 
+from .fake_clock import FakeClock
 from .processes import TIED, free_ports, program, until
 
 NOBODY = 65534
@@ -23,6 +24,7 @@ class Server:
     crash_signal = signal.SIGKILL
     # Databases refuse to run as root. Other users may have no access to the checkout, or to a test's files.
     drops_root = True
+    follows_fake_clock = False
 
     def __init__(self, port: int = 0) -> None:
         self.port = port or free_ports(1)[0]
@@ -61,8 +63,11 @@ class Server:
     def start(self) -> None:
         # TIED comes last, because a change of user clears it.
         command = self.as_nobody([*TIED, *self.command()])
+        variables = os.environ | (FakeClock.variables if self.follows_fake_clock else {})
         with (self.home / "log").open("ab") as log:
-            process = self.process = subprocess.Popen(command, cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            process = self.process = subprocess.Popen(
+                command, cwd=self.home, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
         until(f"{self.kind} answers", lambda: process.poll() is not None or self.answers(), 120)
         assert process.poll() is None, f"{self.kind} did not start:\n{(self.home / 'log').read_text()}"
 

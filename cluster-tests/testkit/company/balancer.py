@@ -32,6 +32,7 @@ class Balancer(Server):
     kind = "haproxy"
     needs = ("haproxy",)
     drops_root = False
+    follows_fake_clock = True
 
     def __init__(self, certificates: Certificates) -> None:
         super().__init__()

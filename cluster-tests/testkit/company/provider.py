@@ -20,6 +20,7 @@ class Provider(Server):
     kind = "oidc-provider"
     needs = ("node",)
     drops_root = False
+    follows_fake_clock = True
     client_id = "holdfast"
     scopes = ("profile", "email", "groups")
 
