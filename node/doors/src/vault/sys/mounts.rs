@@ -416,7 +416,7 @@ mod tests {
         let inside = crate::inside::Inside::new(tonic::service::Routes::default(), None);
         let asked = async |body: Value| {
             let request = axum::extract::Request::post("/v1/sys/mounts/a/tune").body(body.to_string().into()).unwrap();
-            Call::read(&inside, request, node_domain::ids::Stamp(1)).await.unwrap()
+            Call::read(&inside, request, node_domain::ids::Times::at(node_domain::ids::Stamp(1))).await.unwrap()
         };
         for (body, is_versioned, expected) in [
             (json!({}), true, Some(None)),

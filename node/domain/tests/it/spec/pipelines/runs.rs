@@ -41,7 +41,7 @@ fn an_identity_token_opens_one_run_and_only_the_same_job_can_ask_again() {
 #[test]
 fn the_leader_refuses_what_was_checked_against_an_older_pipeline_or_has_expired_since() {
     with_shop().when("nobody", begin_with(1, |asked| asked.version -= 1)).then_fails_with("pipeline shop is at");
-    let expired = begin_with(1, |asked| asked.verdict.as_mut().unwrap().0.expires = Stamp(1));
+    let expired = begin_with(1, |asked| asked.verdict.as_mut().unwrap().0.expires = Stamp(1).as_clock_time());
     with_shop().when("nobody", expired).then_fails_with("the identity token has expired");
     with_shop()
         .when("nobody", begin_with(1, |asked| asked.pipeline = name("shpo")))
