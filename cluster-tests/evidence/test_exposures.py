@@ -19,8 +19,9 @@ class Exposures(Case):
         self.sh(f"holdfast put {place} - {flags}", os.urandom(20).hex())
 
     def leak(self, path):
-        self.sh(f"mkdir -p repo && holdfast get {path} -o raw > repo/file")
-        self.assertNotEqual(self.attempt("holdfast scan --own repo").returncode, 0)
+        self.sh(f"holdfast scan consent {path} --yes && mkdir -p repo && holdfast get {path} -o raw > repo/file")
+        done = self.attempt("holdfast scan --own repo")
+        self.assertIn(path, done.stdout, done.stderr)
 
     def archive(self):
         last = self.records("--limit 1")[0]["seq"]
@@ -52,6 +53,7 @@ class Exposures(Case):
         self.store("entered", "--token-file ana.token")
         self.sh("holdfast get session --token-file ana.token && holdfast user invite ben --policy staff --token-file ana.token")
         self.sh("holdfast get cookie vendor -o json --token-file build.token")
+        self.sh("holdfast env update staging --approvals 0 --yes")
         plan = self.json("holdfast promote plan --from development --to staging entered=promoted")["id"]
         self.sh(f"holdfast promote apply {plan} --yes && holdfast secret move entered moved")
         self.leak("leaked")
