@@ -83,6 +83,8 @@ class Exposures(Case):
         self.fails(9, "", "holdfast rotate now --seen-by build --emergency --reason compromised --yes")
         until("the generated value is rotated", lambda: "cookie" not in self.listed())
         self.assertEqual(self.listed()["vendor"], "critical")
+        self.sh("holdfast offboard build --revoke --sign-off secrets --reason 'the vendor revoked it' --yes")
+        self.assertNotIn("vendor", self.listed())
 
     def test_no_archived_file_is_needed(self):
         self.prepare()

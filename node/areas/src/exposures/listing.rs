@@ -20,7 +20,7 @@ pub(super) fn current(state: &State) -> Vec<v1::ExposedValue> {
 
 /// What the logins of one person know, and what has become of it since they left.
 pub(super) fn checklist(state: &State, known: &BTreeMap<PrincipalName, KnownValues>) -> Vec<v1::ExposedValue> {
-    let theirs = state.exposures(|cause| matches!(cause, ExposureCause::Leaver(name) if known.contains_key(name)));
+    let theirs = state.exposures(|cause| cause.principal().is_some_and(|name| known.contains_key(name)));
     let mut entries: Vec<_> = theirs.into_iter().map(|(place, exposed)| recorded(state, place, exposed)).collect();
     for (login, values) in known {
         let (cause, who) = (ExposureCause::Leaver(login.clone()), state.label(login));

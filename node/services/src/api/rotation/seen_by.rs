@@ -70,12 +70,10 @@ pub(super) fn paths(reads: &Reads, environment: &EnvironmentName, message: &v1::
 /// The secrets that use a value which the leaver knows, and which nobody has signed off.
 fn still_open(state: &State, leaver: &PrincipalName, known: &KnownValues) -> Vec<Selected> {
     let cause = ExposureCause::Leaver(leaver.clone());
-    let is_signed_off = |place: &ValuePlace<'_>| {
-        state.exposures_of(place.secret).iter().any(|exposed| *exposed.cause == cause && exposed.sign_off.is_some())
-    };
-    let recorded = state.exposures(|other| *other == cause).into_iter().map(|(place, _)| place);
-    let places = known.keys().flat_map(|value| state.places_of(*value)).chain(recorded);
-    places.filter(|place| place.is_current() && !is_signed_off(place)).map(selected).collect()
+    let recorded = state.exposures(|other| other.principal() == Some(leaver));
+    let open = recorded.into_iter().filter(|(_, exposed)| exposed.sign_off.is_none()).map(|(place, _)| place);
+    let new = known.keys().filter(|value| !state.is_exposed_by(**value, &cause)).flat_map(|value| state.places_of(*value));
+    open.chain(new).filter(ValuePlace::is_current).map(selected).collect()
 }
 
 /// The secrets that were read and have not changed since. Their records may be archived.
