@@ -7,7 +7,7 @@ import subprocess
 from http.client import HTTPSConnection
 from unittest import mock
 
-from support import Case, Cluster
+from support import Case, Cluster, until
 
 
 class Fencing(Case):
@@ -82,6 +82,23 @@ class Fencing(Case):
         late.start()
         self.assertIn("another running copy", late.attempt("snapshot", "save").stderr)
         self.assertEqual(list(self.backups.rglob(f"*{late.report['epoch']}*")), [])
+
+    def test_a_trial_does_not_fence_a_cluster_that_has_not_reached_its_location_since_it_started(self):
+        live = self.cluster()
+        volume = self.break_location(live)
+        live.stop()
+        live.start()
+        with mock.patch.object(live, "settings", [f"backup.to={volume}"]):
+            trial = self.restore(live, location=volume)
+        until("the trial has a succession record", lambda: list(volume.rglob("*.succession")))
+        trial.stop()
+        with live.suspended():
+            self.backups.unlink()
+            volume.rename(self.backups)
+        until("production raises an alert", lambda: "are both live" in live.alerts(), pause=0.5)
+        live.put("app/key", "production")
+        live.stop()
+        live.start()
 
     def test_a_restore_fences_through_the_location_and_a_fork_needs_a_choice(self):
         old = self.cluster()

@@ -153,6 +153,7 @@ pub(super) async fn start_fencing(
     (replica, channels, promoter): (&Replica, &PeerChannels, &Arc<Promoter>),
     tasks: &mut JoinSet<Result<(), String>>,
 ) -> Result<(), BootError> {
+    let started_at = ambient.clock.log_time(&opened.published.view().state);
     let fence = Fence {
         promoter: promoter.clone(),
         stopped: tokio::sync::OnceCell::new(),
@@ -165,6 +166,7 @@ pub(super) async fn start_fencing(
         disk: ambient.disk.clone(),
         data: config.node.data.clone(),
         revoked: revoked_epochs(&config.node.data),
+        started_at,
     };
     match fence.start().await {
         Ok(watching) => drop(tasks.spawn(watching)),

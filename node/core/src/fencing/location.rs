@@ -4,7 +4,7 @@ use super::{Fence, PERIOD};
 use crate::backups::BackupError;
 use crate::concern::Concern;
 use node_domain::guard::{AlertKind, Severity};
-use node_domain::ids::Stamp;
+use std::ops::Range;
 use std::time::Duration;
 use storage_backup::{Owner, Succession};
 use storage_crypto::hex;
@@ -19,8 +19,8 @@ const LEADERLESS: Duration = Duration::from_secs(10);
 const REPLICA_LAG_MAX_US: u64 = 300_000_000;
 
 impl Fence {
-    /// Returns why the node is fenced. `stopped_at` is its last record before this start.
-    pub(super) async fn watch_location(&self, mut stopped_at: Option<Stamp>) -> String {
+    /// Returns why the node is fenced. `downtime_us` lasts from its last record to this start.
+    pub(super) async fn watch_location(&self, mut downtime_us: Option<Range<u64>>) -> String {
         if self.place.setting().is_none() {
             return std::future::pending().await;
         }
@@ -35,8 +35,8 @@ impl Fence {
             if (is_foreign || is_leaderless || Instant::now() >= list_at)
                 && let Some(stored) = self.stored(TIMEOUT).await
             {
-                let down_since = stopped_at.take().or(is_leaderless.then(|| self.engine.view().state.stamp()));
-                if let Err(reason) = self.obey(&stored, down_since).await {
+                let down_us = downtime_us.take().or(is_leaderless.then(|| self.engine.view().state.stamp().0..u64::MAX));
+                if let Err(reason) = self.obey(&stored, down_us).await {
                     return reason;
                 }
                 if self.replica.leads() {
@@ -52,14 +52,14 @@ impl Fence {
         }
     }
 
-    /// A stored record may be that of a trial, even of a deleted one. Without an explicit takeover it fences only a node that has been
-    /// down since before the successor began, and is not passed on. A standby may read a replica, and so leaves takeovers to the voters.
-    pub(super) async fn obey(&self, stored: &[Succession], down_since: Option<Stamp>) -> Result<(), String> {
+    /// A stored record may be that of a trial, even of a deleted one. Without an explicit takeover it fences only a node that was
+    /// down when the successor began, and is not passed on. A standby may read a replica, and so leaves takeovers to the voters.
+    pub(super) async fn obey(&self, stored: &[Succession], down_us: Option<Range<u64>>) -> Result<(), String> {
         let votes = self.votes();
         let (explicit, mut others): (Vec<Succession>, Vec<Succession>) =
             stored.iter().cloned().partition(|record| !record.promoted.is_empty() || (record.is_takeover && votes));
         self.stop_if_superseded(&explicit, true).await?;
-        others.retain(|record| down_since.is_some_and(|stamp| stamp.0 < record.since_us));
+        others.retain(|record| down_us.as_ref().is_some_and(|down| down.contains(&record.since_us)));
         self.stop_if_superseded(&others, false).await
     }
 

@@ -25,6 +25,7 @@ use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::Stamp;
 use raft::Replica;
 use raft::transport::grpc::PeerChannels;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,6 +52,8 @@ pub struct Fence {
     pub data: PathBuf,
     /// From [`revoked_epochs`].
     pub revoked: Vec<u32>,
+    /// The log time of this start.
+    pub started_at: Stamp,
     /// Why the node stops, once it does.
     pub stopped: tokio::sync::OnceCell<String>,
 }
@@ -61,17 +64,20 @@ impl Fence {
     pub async fn start(self) -> Result<impl Future<Output = Result<(), String>>, String> {
         let view = self.engine.view();
         let stopped_at = (view.state.is_founded() && self.votes()).then(|| view.state.stamp());
-        let stored = async { self.obey(&self.stored(STARTUP_TIMEOUT).await.unwrap_or_default(), stopped_at).await };
+        let until_now = stopped_at.map(|stamp| stamp.0..u64::MAX);
+        let stored = async { self.obey(&self.stored(STARTUP_TIMEOUT).await.unwrap_or_default(), until_now).await };
         let (by_peers, by_location) = tokio::join!(self.ask_peers(STARTUP_TIMEOUT), stored);
         by_peers.and(by_location)?;
-        Ok(self.watch(stopped_at))
+        // The location may first answer days later. A timeline that began meanwhile did so beside a running node.
+        let downtime_us = stopped_at.map(|stamp| stamp.0..self.started_at.0);
+        Ok(self.watch(downtime_us))
     }
 
-    async fn watch(self, stopped_at: Option<Stamp>) -> Result<(), String> {
+    async fn watch(self, downtime_us: Option<Range<u64>>) -> Result<(), String> {
         tokio::select! {
             reason = self.watch_peers() => Err(reason),
             reason = self.watch_announcements() => Err(reason),
-            reason = self.watch_location(stopped_at) => Err(reason),
+            reason = self.watch_location(downtime_us) => Err(reason),
             never = self.report_unfenced() => match never {},
         }
     }
