@@ -47,6 +47,26 @@ class Planner(Case):
             old.wait_fenced(1)
         self.assertRaisesRegex(RuntimeError, "needs an empty data directory", new.run, *restore, "--epoch=1", program="holdfastd")
 
+    def test_a_restore_from_a_copy_asks_the_original_location_but_does_not_depend_on_it(self):
+        old = self.cluster()
+        with old.suspended():
+            copy = shutil.copytree(self.backups, self.home / "off-site")
+        new = self._create(1, first=11, flags=["--around", str(old.seal)])
+
+        def role():
+            command = ["holdfastd", "restore", "--config", new.config(11), "--from", copy, "--dry-run", "--json"]
+            variables = new.variables | {"HOLDFAST_BACKUP_TO": self.location}
+            return json.loads(subprocess.run(command, env=variables, capture_output=True, check=True, timeout=60).stdout)["role"]
+
+        self.assertEqual(role(), "test-copy")
+        old.stop()
+        self.assertEqual(role(), "live")
+        # Opening it blocks, as on the mount of a lost file server.
+        (owner,) = self.backups.glob("timelines/*/owner")
+        owner.unlink()
+        os.mkfifo(owner)
+        self.assertEqual(role(), "live")
+
     def test_a_recovery_catches_up_from_the_backup_and_the_old_machine_rejoins_once(self):
         cluster = Cluster(1, f"backup.to={self.location}", "backup.continuous_every_ms=200", home=self.home)
         regions = self.enterContext(testkit.Regions(cluster, 1, round_trip=0))

@@ -122,11 +122,19 @@ impl Recover {
         let options = RecoverOptions { others: self.nodes, survivors, intent: self.role.intent(), dry_run };
         let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
         let mut progress = |_: &str, _: u64, _: u64| ();
-        let report = runtime()?.block_on(restore::recover(&config, &ambient, texts, &options, &mut progress)).map_err(failed)?;
+        let report = block_on(restore::recover(&config, &ambient, texts, &options, &mut progress))?.map_err(failed)?;
         say(&serde_json::to_string_pretty(&report).map_err(failed)?);
         warn_of_test_copy(report.live_owner.as_deref());
         Ok(())
     }
+}
+
+/// Does not wait for threads that `work` has given up on, such as one that reads the mount of a lost file server.
+fn block_on<T>(work: impl Future<Output = T>) -> Result<T, Failure> {
+    let runtime = runtime()?;
+    let result = runtime.block_on(work);
+    runtime.shutdown_background();
+    Ok(result)
 }
 
 /// A script that reads the JSON may expect a live cluster.
@@ -163,7 +171,7 @@ fn run_restore(path: &Path, wish: &Wish, unseal_stdin: bool, json: bool) -> Resu
     };
     let ambient = Ambient::real();
     let restored = restore::restore(&config, &ambient, texts, wish, &mut progress);
-    let report = runtime()?.block_on(restored).map_err(failed)?;
+    let report = block_on(restored)?.map_err(failed)?;
     if json {
         say(&serde_json::to_string_pretty(&report).map_err(failed)?);
         warn_of_test_copy(report.live_owner.as_deref());

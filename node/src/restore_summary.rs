@@ -65,7 +65,9 @@ fn role(report: &RestoreReport) -> Vec<String> {
         let limits = "this is a test copy: it changes no database, store or backup, and sends no alerts or audit streams";
         return std::iter::once(limits.to_owned()).chain(report.live_owner.as_deref().map(activation)).collect();
     }
-    let mut lines = vec!["this cluster replaces the old one: keep the old nodes stopped".to_owned()];
+    let mut lines = vec![
+        "this cluster replaces the old one: keep the old nodes stopped. For a trial, restore with --test-copy instead".to_owned(),
+    ];
     lines.extend(report.warnings.iter().map(|warning| format!("warning: {warning}")));
     if report.paused > 0 {
         lines.push(format!("{} connections and stores are paused until `holdfast connection check` or `holdfast store check`; {} dynamic database \

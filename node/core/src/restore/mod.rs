@@ -153,7 +153,7 @@ pub async fn restore(
     let reapply = if wish.reapply { loss::Reapply::Revocations } else { loss::Reapply::Nothing };
     let replaces = chosen.known.epochs.iter().copied().collect();
     let planner = Planner { ambient, standing: &folded.standing, replaces, intent: wish.intent, reapply };
-    let plan = planner.plan(&sources).await.map_err(failed("read the backup location"))?;
+    let plan = planner.plan(&sources, config.backup.to.as_deref()).await.map_err(failed("read the backup location"))?;
     let mut report = report(&chosen, &folded, members.keys().copied().collect(), &plan);
     if plan.takeover.is_some() {
         let standbys = folded.standing.state.members().standbys().filter(|_| at == Point::Newest).collect();

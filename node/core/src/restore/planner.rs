@@ -2,6 +2,7 @@
 //! over from later records. Planning writes nothing, so a preview is the same code without the last step.
 
 use super::beginning::fork_at;
+use super::choose::open_store;
 use super::loss::{self, Loss, Reapply, Sources};
 use super::plan::epoch_after;
 use crate::ambient::Ambient;
@@ -10,11 +11,13 @@ use crate::fencing::Takeover;
 use node_domain::Event;
 use node_domain::recovery::Fork;
 use std::time::Duration;
-use storage_backup::{Liveness, StoreError};
+use storage_backup::{Liveness, Owner, StoreError};
 use storage_crypto::hex;
 
 /// How long an optional backup location may delay the plan.
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a restore from a copy waits for the first answer of `backup.to`, which may be lost.
+const DESTINATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The role that the operator asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,9 +53,14 @@ pub(super) struct Plan {
 }
 
 impl Planner<'_> {
-    /// Fails if the backup location does.
-    pub(super) async fn plan(&self, backup: &Sources<'_>) -> Result<Plan, StoreError> {
+    /// Fails if the backup location does. `destination` is the new cluster's `backup.to`.
+    pub(super) async fn plan(&self, backup: &Sources<'_>, destination: Option<&str>) -> Result<Plan, StoreError> {
         let mut plan = self.unchecked();
+        if let Some(place) = destination.filter(|_| self.intent == Intent::LiveIfAlone)
+            && let Some(owner) = Box::pin(self.running_owner(backup, place)).await
+        {
+            self.make_test_copy(&mut plan, &owner);
+        }
         self.consult(backup, &mut plan).await?;
         Ok(plan)
     }
@@ -85,17 +93,39 @@ impl Planner<'_> {
     async fn consult(&self, backup: &Sources<'_>, plan: &mut Plan) -> Result<(), StoreError> {
         let state = &self.standing.state;
         if matches!(plan.takeover, Some(Takeover::OwnerGone(_))) {
-            let signer = backup.unsealed.ring.snapshot_signer(state.cluster()).public().to_string();
-            match backup.store.liveness(&hex::encode(state.cluster()), &signer).await? {
+            let (cluster, signer) = self.cluster_and_signer(backup);
+            match backup.store.liveness(&cluster, &signer).await? {
                 Liveness::Gone(owner) => plan.takeover = Some(Takeover::OwnerGone(owner)),
-                Liveness::Alive(owner) => {
-                    plan.fork = fork_at(self.standing, true, []);
-                    (plan.takeover, plan.live_owner) = (None, Some(owner.to_string()));
-                }
+                Liveness::Alive(owner) => self.make_test_copy(plan, &owner),
             }
         }
         (plan.later, plan.carried_over) = loss::assess(backup, state, self.reapply, self.ambient.clock.now()).await?;
         Ok(())
+    }
+
+    /// The owner of `place`, if that is another location than `backup`. An off-site copy never shows that production runs.
+    async fn running_owner(&self, backup: &Sources<'_>, place: &str) -> Option<Owner> {
+        let (cluster, signer) = self.cluster_and_signer(backup);
+        let opening = async {
+            let store = open_store(place).await.ok().filter(|store| store.place() != backup.store.place())?;
+            store.owner(&cluster, &signer).await.ok()?;
+            Some(store)
+        };
+        let store = tokio::time::timeout(DESTINATION_TIMEOUT, opening).await.ok()??;
+        match tokio::time::timeout(TIMEOUT, store.liveness(&cluster, &signer)).await {
+            Ok(Ok(Liveness::Alive(owner))) => Some(owner),
+            _ => None,
+        }
+    }
+
+    fn cluster_and_signer(&self, backup: &Sources<'_>) -> (String, String) {
+        let cluster = self.standing.state.cluster();
+        (hex::encode(cluster), backup.unsealed.ring.snapshot_signer(cluster).public().to_string())
+    }
+
+    fn make_test_copy(&self, plan: &mut Plan, owner: &Owner) {
+        plan.fork = fork_at(self.standing, true, []);
+        (plan.takeover, plan.live_owner) = (None, Some(owner.to_string()));
     }
 }
 
