@@ -148,25 +148,25 @@ class AgedCluster(Case):
         """)
 
     def test_a_renewal_keeps_constraints_and_an_intermediate_needs_its_parent(self):
-        self.variables["HOLDFAST_ENV"] = "production"
+        self.variables["HOLDFAST_ENV"] = "vault"
         for mount in ["root", "issuing"]:
-            self.vault(f"sys/mounts/production/{mount}", type="pki")
+            self.vault(f"sys/mounts/{mount}", type="pki")
         key = {"key_type": "ec", "organization": "Example"}
         limits = {"permitted_dns_domains": "example.org", "max_path_length": 1}
-        self.vault("production/root/root/generate/internal", common_name="root", issuer_name="first", ttl="5d", **limits, **key)
-        self.vault("production/root/roles/pinned", allow_any_name=True, issuer_ref="first", key_type="ec")
+        self.vault("root/root/generate/internal", common_name="root", issuer_name="first", ttl="5d", **limits, **key)
+        self.vault("root/roles/pinned", allow_any_name=True, issuer_ref="first", key_type="ec")
         extensions = "basicConstraints,nameConstraints,subjectKeyIdentifier"
         show = f"holdfast pki ca root | openssl x509 -noout -subject -pubkey -ext {extensions}"
         before = self.sh(show)
         self.sh("holdfast pki renew root --ttl 30d")
         self.assertEqual(self.sh(show), before)
-        self.vault("production/root/issue/pinned", common_name="example.org", ttl="20d")
+        self.vault("root/issue/pinned", common_name="example.org", ttl="20d")
 
         def sign(request, ttl):
-            return self.vault("production/root/root/sign-intermediate", csr=request, ttl=ttl, use_csr_values=True)["certificate"]
+            return self.vault("root/root/sign-intermediate", csr=request, ttl=ttl, use_csr_values=True)["certificate"]
 
-        first = sign(self.vault("production/issuing/intermediate/generate/internal", common_name="issuing", **key)["csr"], "5d")
-        self.vault("production/issuing/intermediate/set-signed", certificate=first)
+        first = sign(self.vault("issuing/intermediate/generate/internal", common_name="issuing", **key)["csr"], "5d")
+        self.vault("issuing/intermediate/set-signed", certificate=first)
         self.write("first.pem", first)
         self.fails(6, "expires later", "holdfast pki renew issuing --signed first.pem")
         self.write("second.pem", sign(self.sh("holdfast pki renew issuing"), "20d"))
