@@ -130,7 +130,8 @@ async function load({ environments, may }: Viewer): Promise<Item[]> {
   const unknown = (error: unknown): Item[] => [
     { label: "not checked", tone: "plain", text: asError(error).message, href: href("cluster") },
   ];
-  return (await Promise.all(sources.map((source) => source.catch(unknown)))).flat();
+  const items = (await Promise.all(sources.map((source) => source.catch(unknown)))).flat();
+  return [...items.filter(({ tone }) => tone === "bad"), ...items.filter(({ tone }) => tone !== "bad")];
 }
 
 export function Attention() {
