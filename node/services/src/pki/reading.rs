@@ -223,25 +223,47 @@ pub(crate) fn self_issued(text: &str) -> Result<Requested, String> {
     if certificate.subject().as_raw() != certificate.issuer().as_raw() {
         return Err("given certificate is not self-issued".to_owned());
     }
-    repeated(&der)
+    same_authority(&certificate, Vec::new())
 }
 
 /// A request for the same key, subject, constraints and period as the certificate of an authority.
 pub(crate) fn repeated(der: &[u8]) -> Result<Requested, String> {
     let certificate = parsed(der)?;
+    let mut same = same_authority(&certificate, permitted_domains(&certificate).unwrap_or_default())?;
+    if certificate.extensions().iter().any(|one| matches!(one.parsed_extension(), ParsedExtension::ExtendedKeyUsage(_))) {
+        same.left_out = Some("extended key usages".to_owned());
+    }
+    Ok(same)
+}
+
+/// The name constraints, if they consist only of permitted DNS domains.
+fn permitted_domains(certificate: &X509Certificate<'_>) -> Option<Vec<String>> {
+    let constraints = certificate.name_constraints().ok()??.value;
+    let permitted = constraints.permitted_subtrees.as_ref().filter(|_| constraints.excluded_subtrees.is_none())?;
+    permitted
+        .iter()
+        .map(|tree| if let GeneralName::DNSName(name) = &tree.base { Some((*name).to_owned()) } else { None })
+        .collect()
+}
+
+/// Without `domains`, any name constraints count as left out.
+fn same_authority(certificate: &X509Certificate<'_>, domains: Vec<String>) -> Result<Requested, String> {
+    let has_domains = !domains.is_empty();
     let key = public_key(certificate.public_key().raw)?;
     let constraints = certificate.basic_constraints().ok().flatten();
     let path_length = constraints.and_then(|found| found.value.path_len_constraint).and_then(|length| u8::try_from(length).ok());
     let mut wish = Wish {
         excludes_common_name: true,
-        rank: Rank::Authority { path_length, domains: Vec::new() },
+        rank: Rank::Authority { path_length, domains },
         begins: Some(stamp(certificate.validity().not_before)),
         ends: Some(stamp(certificate.validity().not_after)),
         ..Wish::of(kind_of(&key)?)
     };
     let mut left_out = take_subject(&mut wish.subject, certificate.subject());
     for extension in certificate.extensions() {
-        if let ParsedExtension::SubjectAlternativeName(_) | ParsedExtension::NameConstraints(_) = extension.parsed_extension() {
+        if let (ParsedExtension::SubjectAlternativeName(_), _) | (ParsedExtension::NameConstraints(_), false) =
+            (extension.parsed_extension(), has_domains)
+        {
             left_out = take_extension(&mut wish, extension.parsed_extension()).or(left_out);
         }
     }
