@@ -104,7 +104,7 @@ class Planner(Case):
         self.assertEqual(cluster.get("app/key"), "only in the backup")
         self.assertIn("revoked", cluster.attempt("--token-file", self.home / "leaver", "get", "app/key").stderr)
 
-        cluster.run("snapshot", "save")
+        testkit.until("the succession is saved", lambda: any(self.backups.rglob("*.succession")))
         self.assertIn("has already replaced", str(recover(cluster, 1)["plan"]["warnings"]))
         self.assertIn("has a voter with this id", cluster.attempt(*rejoin[:-1], cluster.config(2)).stderr)
         cluster.variables["HOLDFAST_FAULT"] = "rejoin: moved aside"
