@@ -72,7 +72,7 @@ phase_drills() {
     logged cluster-tests/drills/break-glass.sh
     python3 -B cluster-tests/drills/region_loss.py
     cluster-tests/drills/chaos-smoke.sh 20s regions
-    HOLDFAST_AGEING=long logged cluster-tests/journeys/run.sh -k ten_years
+    HOLDFAST_VISITS=131 logged cluster-tests/journeys/run.sh -k ten_years
 }
 phase_stores() { logged cluster-tests/drills/stores.sh; }
 phase_policies() { cluster-tests/drills/vault-policies.sh 10000 1; }

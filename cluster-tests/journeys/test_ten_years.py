@@ -1,7 +1,7 @@
 """A company runs for ten years, with clock jumps in both directions. Its operator does only what the posture list says.
 
 The operator comes every four weeks. The short form skips to the last two visits, so its credentials last ten years.
-HOLDFAST_AGEING=long makes every visit, and ends with the journeys that can run only once.
+HOLDFAST_VISITS=N makes the last N of 131, and ends with the journeys that can run only once.
 """
 
 import os
@@ -14,11 +14,11 @@ from team import ADMIN
 from testkit import FakeClock, until
 from time_travel import set_clock
 
-IS_LONG = os.environ.get("HOLDFAST_AGEING") == "long"
-VISITS = range(13, 3654, 28) if IS_LONG else [3625, 3653]
+ALL_VISITS = range(13, 3654, 28)
+VISITS = ALL_VISITS[-int(os.environ.get("HOLDFAST_VISITS", "2")) :]
 # About once a year the clocks jump, and the team's journeys run.
 EVENTFUL = VISITS[::-13]
-SECRET_ID_DAYS, CA_DAYS = (365, 1500) if IS_LONG else (3650, 3680)
+SECRET_ID_DAYS, CA_DAYS = (365, 1500) if VISITS == ALL_VISITS else (3650, 3680)
 JUMPS_DAYS = [2.1, -9.3]
 
 
@@ -61,7 +61,7 @@ def test_ten_years(clock, team, issuer):
             journeys.test_use_emergency_access(team)
             team.check()
     assert operator.done.keys() >= {"token-expiring", "secret-id-expiring", "ca-expiring", "certificate-authority", "no-drill"}
-    if IS_LONG:
+    if len(VISITS) > 2:
         journeys.test_handle_a_leak(team)
         journeys.test_offboard(team, issuer)
         journeys.test_lose_the_cluster(team, issuer)
