@@ -3,7 +3,7 @@
 import os
 import re
 import time
-from unittest import mock
+from unittest import mock, skipUnless
 
 from support import Case, until
 from testkit import buckets
@@ -83,18 +83,32 @@ class BucketWithoutDeletion(Case):
         until("the change is saved", lambda: live.restorable()[1] >= record, pause=0.5)
         self.assertIn("owner object cannot be renewed", live.indicator("backup")["says"])
 
-    def test_idle_requests_are_few_however_many_files_there_are(self):
-        live = self.cluster(size=3)
+    def add_old_files(self):
+        """Five pages in each folder. They sort before the real files, and are never read."""
         with self.store.lock:
             folder = next(name for name in self.store.objects if "/audit/" in name).rpartition("/")[0]
             for number in range(5000):
-                for old in (f"{folder.replace('audit', 'continuous')}/000001-{1:020}-{number}", f"{folder}/{0:020}-{number}"):
+                for old in (f"{folder.replace('audit', 'continuous')}/000001-{0:020}-{number}", f"{folder}/{0:020}-{number}"):
                     self.store.objects[old] = 0, b""
 
+    def test_uploads_and_checks_do_not_list_old_files(self):
+        live = self.cluster(*FAST)
+        live.restorable()
+        self.add_old_files()
+        self.store.requests.clear()
+        live.run("snapshot", "save", "--incremental")
+        live.settled(saved=live.put("app/key", "value"))
+        pages = [pages for method, name, pages in self.store.requests if method == "LIST" and "continuous" in name]
+        self.assertEqual(set(pages), {1})
+
+    @skipUnless(os.environ.get("HOLDFAST_TEST_ROUNDS"), "it waits for a minute; the phase `drills` runs it")
+    def test_idle_requests_are_few_however_many_files_there_are(self):
+        self.cluster(size=3)
+        self.add_old_files()
         # The last audit records are copied within 10 s. The window then holds one check and three renewals.
         time.sleep(11)
         self.store.requests.clear()
         time.sleep(30)
         billed = [request for request in self.store.requests if request[0] not in ("GET", "HEAD", "DELETE")]
-        self.assertLessEqual(len(billed) * 2 * 60 * 24 * 30, 600_000, billed)
-        self.assertIn("LIST", dict(billed))
+        self.assertLessEqual(sum(count for _, _, count in billed) * 2 * 60 * 24 * 30, 600_000, billed)
+        self.assertIn("LIST", [method for method, _, _ in billed])

@@ -25,8 +25,8 @@ class FakeGoogleStorage(ThreadingHTTPServer):
         # By name: the generation, which is the time of the write in microseconds, and the contents.
         self.objects: dict[str, tuple[int, bytes]] = {}
         self.uploads: dict[str, dict[int, bytes]] = {}
-        # The method or LIST, and the name. A listing appears once for each page of 1,000 names that it would take.
-        self.requests: list[tuple[str, str]] = []
+        # The method or LIST, the name, and how many requests it would take with pages of 1,000 names.
+        self.requests: list[tuple[str, str, int]] = []
         self.refuses: Callable[[str, str], bool] = lambda method, name: False
         self.lock = threading.Lock()
         address = f"127.0.0.1:{self.server_port}"
@@ -72,7 +72,7 @@ class _Handler(BaseHTTPRequestHandler):
             return _error(404, "NoSuchBucket")
         if not name:
             return self._list(query) if self.command == "GET" else _error(501, "NotImplemented")
-        self.store.requests.append((self.command, name))
+        self.store.requests.append((self.command, name, 1))
         if self.store.refuses(self.command, name):
             return _error(403, "AccessDenied")
         return self._write(name, query, sent) if self.command in ("PUT", "POST") else self._read_or_delete(name)
@@ -118,7 +118,7 @@ class _Handler(BaseHTTPRequestHandler):
             changed = time.strftime("%FT%TZ", time.gmtime(generation / 1e6))
             text += f"<Contents><Key>{name}</Key><Size>{len(contents)}</Size><LastModified>{changed}</LastModified>"
             text += f'<ETag>"{generation}"</ETag></Contents>'
-        self.store.requests += [("LIST", prefix)] * (1 + text.count("<Contents>") // 1000)
+        self.store.requests.append(("LIST", prefix, 1 + text.count("<Contents>") // 1000))
         return 200, f"<ListBucketResult>{text}{''.join(sorted(folders))}</ListBucketResult>".encode(), {}
 
 
