@@ -10,6 +10,7 @@ from testkit import buckets
 
 FAST = ("backup.continuous_every_ms=100", "journal.copy_every_ms=200")
 DIVERGED = "a diverged history"
+slow = skipUnless(os.environ.get("HOLDFAST_TEST_ROUNDS"), "the phase `drills` runs it")
 
 
 class Directory(Case):
@@ -30,6 +31,7 @@ class Directory(Case):
         self.assertIn("another running copy", clone.attempt("snapshot", "save").stderr)
         self.assertEqual(self.restore(live).get("app/key"), "production")
 
+    @slow
     def test_a_follower_reports_that_its_location_is_not_the_leaders(self):
         cluster = self.cluster(*FAST, size=3)
         first = cluster.leader()
@@ -54,6 +56,7 @@ class BucketWithoutDeletion(Case):
         self.location, self.variables = self.store.location, self.store.variables
         self.enterContext(mock.patch.dict(os.environ, self.variables))
 
+    @slow
     def test_reverted_disks_are_backed_up_and_both_histories_restore(self):
         live = self.cluster(*FAST)
         live.put("app/key", "shared")
@@ -74,6 +77,7 @@ class BucketWithoutDeletion(Case):
         self.assertEqual(self.restore(live, "--test-copy", location=aside).get("app/key"), "abandoned")
         self.assertEqual([name for name, found in before.items() if self.store.objects[name] != found], [])
 
+    @slow
     def test_backups_go_on_where_no_object_can_be_replaced(self):
         live = self.cluster(*FAST)
         self.store.refuses = lambda method, name: method not in ("GET", "HEAD") and name in self.store.objects
@@ -101,7 +105,7 @@ class BucketWithoutDeletion(Case):
         pages = [pages for method, name, pages in self.store.requests if method == "LIST" and "continuous" in name]
         self.assertEqual(set(pages), {1})
 
-    @skipUnless(os.environ.get("HOLDFAST_TEST_ROUNDS"), "it waits for a minute; the phase `drills` runs it")
+    @slow
     def test_idle_requests_are_few_however_many_files_there_are(self):
         self.cluster(size=3)
         self.add_old_files()
