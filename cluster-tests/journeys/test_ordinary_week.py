@@ -1,6 +1,7 @@
 """An ordinary week pages nobody, and misuse afterwards does. All detection settings are the defaults.
 
-It has its own node, which must be a debug build so that its clock can be set. `proto/python/tests/test_detection.py` triggers every rule.
+It has its own node, which must be a debug build so that its clock can be set.
+`proto/python/tests/test_detection.py` triggers every rule.
 """
 
 import contextlib
