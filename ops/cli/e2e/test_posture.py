@@ -81,6 +81,9 @@ class PlantedCluster(PostureCase):
         """A file is in the way of the snapshots, so the node's own attempt fails."""
         self.write("backups", "")
         self.cluster.kill(1)
+        # As if the node had run all that time. After a clock jump, a cycle revokes no token.
+        jumps = {"seen": (int(time.time()) + 100 * DAY_S) * 1_000_000, "pending": []}
+        (self.cluster.kit / "node1/data/clock-jumps.json").write_text(json.dumps(jumps))
         later = {"HOLDFAST_CLOCK_OFFSET_MS": str(100 * DAY_S * 1000), "HOLDFAST_BACKUP_TO": str(self.home / "backups/set")}
         with mock.patch.dict(os.environ, later):
             self.cluster.start()
