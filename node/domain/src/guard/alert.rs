@@ -298,6 +298,10 @@ impl Outbox {
         let key = (gone.kind, gone.subject.clone());
         if self.newest.get(&key) == Some(&gone.id) {
             self.newest.remove(&key);
+            // A less severe one may still count up, as it does on a node that has loaded a snapshot.
+            if let Some(earlier) = self.alerts.values().rfind(|alert| alert.kind == gone.kind && alert.subject == gone.subject) {
+                self.newest.insert(key, earlier.id);
+            }
         }
         // Counts of nothing are no row.
         if self.counts != AlertCounts::default() {

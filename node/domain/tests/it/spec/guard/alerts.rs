@@ -323,3 +323,19 @@ fn a_new_critical_alert_waits_neither_for_a_back_off_nor_for_a_backlog() {
     let id = newest(&world).id;
     assert_eq!(due(&world), [format!("chat {id}"), format!("pager {id}")]);
 }
+
+#[test]
+fn a_warning_counts_up_again_once_its_critical_alert_is_dropped_as_it_does_after_a_snapshot() {
+    let world = raised(with_sinks(), Severity::Warning);
+    let warning = newest(&world).id;
+    let world = raised(world, Severity::Critical);
+    let critical = newest(&world).id;
+    let mut world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert: critical }));
+    for _ in 0..limits::ALERTS_MAX {
+        world = world.when_unchecked("root", test_alert(Severity::Note));
+    }
+    let outbox = &world.state.guard().outbox;
+    assert!(outbox.alert(critical).is_none());
+    let raised_at = outbox.alert(warning).unwrap().first;
+    assert_eq!(outbox.repeated(AlertKind::Node, "disk", raised_at).map(|alert| alert.id), Some(warning));
+}
