@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 /// Nothing removes their entries. They are large enough for a daily addition over ten years.
 const PERMANENT: [&str; 2] = ["system-key-versions", "distinct-people"];
 /// `create` cannot fill these: it reuses one name, or one person's share is smaller.
-const NOT_FILLED: [&str; 4] = ["break-glass-requests", "emergency-rotations", "open-promotions", "pki-authorities"];
+const NOT_FILLED: [&str; 5] =
+    ["break-glass-requests", "emergency-rotations", "failing-rotations", "open-promotions", "pki-authorities"];
 
 /// How to create and delete the item with a number, from 1.
 pub(super) struct Turnover {

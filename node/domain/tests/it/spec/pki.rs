@@ -581,7 +581,8 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         prepare: |_| {},
         create: |world, _| world.establish_all([root(), put_role(), issue("02", "www.example.org")]),
         delete: |world, _| {
-            later_ms(2 * DAY_MS)(world);
+            // The root's own certificate is stored too.
+            later_ms(31 * DAY_MS)(world);
             world.establish_all([just(PkiAsk::Tidy { older_than_ms: 0 }), just(PkiAsk::Delete(Unwanted::Issuers))]);
         },
     },

@@ -378,11 +378,11 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
     Turnover {
         caps: &["ssh-authorities"],
         prepare: |_| {},
-        create: |world, number| world.establish_all([put_authority(item(number))]),
+        create: |world, number| world.establish_all([put_authority(format!("team-{number}/ca").leak())]),
         delete: |world, number| {
             world.establish_all([ask(move |_| SshCommand::DeleteAuthority {
                 environment: environment(HOME),
-                name: path(item(number)),
+                name: path(&format!("team-{number}/ca")),
             })])
         },
     },

@@ -564,13 +564,11 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
     },
     Turnover {
         caps: &["failing-rotations"],
-        prepare: |_| {},
-        create: |world, number| {
-            added(item(number), 1)(world);
-            daily(item(number))(world);
-            later_ms(2 * DAY_MS)(world);
-            world.establish_all([begin(item(number), "new"), step(item(number), failed())]);
+        prepare: |world| {
+            added("db/a", 1)(world);
+            daily_outside("db/a")(world);
         },
-        delete: |world, number| world.establish_all([finish(item(number))]),
+        create: |world, number| world.establish_all([begin("db/a", item(number)), step("db/a", failed())]),
+        delete: |world, _| world.establish_all([finish("db/a"), step("db/a", RunStep::Ending), step("db/a", RunStep::Ended)]),
     },
 ];
