@@ -116,8 +116,9 @@ fn of_rejection(state: &State, now: Stamp, token: Option<&Token>, operation: Ope
             let is_persistent = earlier.is_some_and(|alert| alert.count + 1 >= u64::from(limits::BURST_DENIALS));
             // Below this level, a note would keep a later critical alert from its sinks.
             let is_mistake = state.members().level() >= MAINTENANCE_LEVEL && is_likely_mistake(state, token, operation);
-            if is_mistake && operation == Operation::SecretPut && earlier.is_some() {
-                // An import is one attempt.
+            let is_recent = earlier.is_some_and(|alert| now < alert.last.plus_ms(limits::BURST_WINDOW_MS / 2));
+            if is_mistake && operation == Operation::SecretPut && is_recent {
+                // An import is one attempt, but writes that go on for minutes are many.
                 return None;
             }
             let is_note = is_mistake && !is_persistent;

@@ -339,3 +339,20 @@ fn a_warning_counts_up_again_once_its_critical_alert_is_dropped_as_it_does_after
     let raised_at = outbox.alert(warning).unwrap().first;
     assert_eq!(outbox.repeated(AlertKind::Node, "disk", raised_at).map(|alert| alert.id), Some(warning));
 }
+
+#[test]
+fn a_persons_import_into_a_forbidden_environment_is_a_note_and_minutes_of_writes_are_critical() {
+    use crate::spec::break_glass::{create_user, logged_in};
+    let mut staging = rule("read", "*");
+    staging.environment = Some(environment("staging"));
+    let world = with_sinks().and(done(put_policy("staging", vec![staging])));
+    let mut world = world.and(done(create_user("ana", &["staging"]))).and(logged_in("ana"));
+    for _ in 0..20 {
+        world = world.when("ana", put("a")).world;
+    }
+    assert_eq!((newest(&world).kind, newest(&world).severity), (AlertKind::Violation, Severity::Note));
+    for _ in 0..limits::BURST_DENIALS {
+        world = world.and(later_ms(40_000)).when("ana", put("a")).world;
+    }
+    assert_eq!((newest(&world).kind, newest(&world).severity), (AlertKind::Violation, Severity::Critical));
+}
