@@ -4,7 +4,6 @@ use super::access::section;
 use super::finding::{Finding, Kind};
 use super::{Inputs, Survey, recovery};
 use crate::feature::NodeParts;
-use node_domain::State;
 use node_domain::guard::Severity;
 use node_domain::policy::Capability;
 use node_services::health::{Grade, Indicator, Report};
@@ -34,7 +33,7 @@ pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, sur
             None => found("holdfast cluster health".to_owned()).needs("the cause repaired first; the command only checks again"),
         });
     }
-    paused(inputs.viewer.state(), survey);
+    paused(inputs, survey);
 }
 
 fn is_listed_otherwise(indicator: &Indicator) -> bool {
@@ -42,14 +41,17 @@ fn is_listed_otherwise(indicator: &Indicator) -> bool {
     is_about_secrets || Kind::all().any(|kind| kind.indicator() == Some(indicator.name))
 }
 
-fn paused(state: &State, survey: &mut Survey) {
-    for (environment, home) in state.rotation().homes() {
+fn paused(Inputs { viewer, .. }: &Inputs<'_>, survey: &mut Survey) {
+    for (environment, home) in viewer.state().rotation().homes() {
         for connection in home.connections.values().filter(|connection| connection.is_paused) {
+            if !viewer.is_auditor() && !viewer.may_everywhere(Capability::Governance, environment) {
+                survey.skip("paused connections without `governance`".to_owned());
+                break;
+            }
             let detail = "the connection is paused since a restore or an offboarding".to_owned();
             let fix = format!("holdfast connection check {} -e {environment}", connection.name);
-            survey
-                .findings
-                .push(Finding::new(Kind::Health, Severity::Warning, connection.name.as_str(), detail, fix).within(environment));
+            let found = Finding::new(Kind::Health, Severity::Warning, connection.name.as_str(), detail, fix).within(environment);
+            survey.findings.push(found.needs("a review of its address first, because the command resumes it"));
         }
     }
 }
