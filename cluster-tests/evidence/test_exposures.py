@@ -112,6 +112,6 @@ class Exposures(Case):
         self.variables.update(restored.variables)
         self.assertIn("a scan has found it", self.fails(12, "", "holdfast posture --kind exposed").stdout)
         self.sh("holdfast exposure sign-off key --reason 'the vendor revoked it' && holdfast posture --kind exposed")
-        self.assertIn("the vendor revoked it", str(self.records("--operation exposure.sign-off")))
+        self.assertIn("the vendor revoked it", str(self.records("--operation exposure.sign-off --detail")))
         self.sh("holdfast user disable ana")
         until("the read that was not restored is listed", lambda: "read-later" in self.sh("holdfast exposure list"), 180)
