@@ -21,6 +21,7 @@ def test_a_rejected_credential_is_listed_until_its_fix_has_run(company, mount, w
     company.sh(ADMIN, f"echo expired | holdfast put '~directories/{mount}' -e vault --patch password=-")
     assert all(company.attempt(who, company.login_command(who)).returncode for _ in range(2))
     (found,) = findings()
+    assert "the fix needs the new credential" in company.sh(ADMIN, "holdfast posture --fail-on never -o table")
     valid = company.provider.client_secret if mount == "oidc" else company.directory.bind_password
     company.sh(ADMIN, f"echo {shlex.quote(valid)} | {found['fix']}")
     company.login(who)

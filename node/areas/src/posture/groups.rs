@@ -24,12 +24,13 @@ fn show(members: &[&Finding], asked: &v1::PostureReportRequest) -> Option<v1::Po
     let first = members.first()?;
     let has_one_detail = members.iter().all(|found| found.detail == first.detail);
     let has_one_fix = members.iter().all(|found| found.fix == first.fix);
+    let detail = if has_one_detail { first.detail.clone() } else { format!("{}: {}", first.place(), first.detail) };
     Some(v1::PostureGroup {
         kind: first.kind.word().to_owned(),
         severity: first.severity.word().to_owned(),
         count: members.len() as u64,
         subjects: members.iter().take(SUBJECTS_MAX).map(|found| found.place()).collect(),
-        detail: if has_one_detail { first.detail.clone() } else { format!("{}: {}", first.place(), first.detail) },
+        detail: if has_one_fix { first.with_needs(detail) } else { detail },
         fix: if has_one_fix { first.fix.clone() } else { listing(first.kind, asked) },
     })
 }

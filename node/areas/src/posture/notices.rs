@@ -56,7 +56,8 @@ impl Notices {
 fn concerns((alert, kind, severity): (AlertKind, Kind, Severity), findings: &[&Finding]) -> Vec<Concern> {
     let concern = |subject, text| Concern { kind: alert, severity, subject, text, manual: MANUAL };
     if findings.len() <= SEPARATE_MAX {
-        let text = |found: &Finding| format!("{}: {}. Fix: `{}`", found.place(), found.detail, found.fix);
+        let text =
+            |found: &Finding| format!("{}: {}. Fix: `{}`", found.place(), found.with_needs(found.detail.clone()), found.fix);
         return findings.iter().map(|found| concern(subject(found), text(found))).collect();
     }
     let names: Vec<String> = findings.iter().take(SEPARATE_MAX).map(|found| found.place()).collect();

@@ -44,6 +44,11 @@ impl Finding {
         }
     }
 
+    /// For text that is shown with the fix. Some fixes cause an outage without their preparation.
+    pub(in crate::posture) fn with_needs(&self, text: String) -> String {
+        if self.needs.is_empty() { text } else { format!("{text}; the fix needs {}", self.needs) }
+    }
+
     pub(super) fn within(self, environment: &EnvironmentName) -> Finding {
         Finding { environment: Some(environment.clone()), ..self }
     }

@@ -91,7 +91,8 @@ pub(super) fn blocks(report: &v1::PostureReport) -> Vec<Block> {
     let mut blocks = vec![Block::Title("Security posture".to_owned()), Block::Facts(facts)];
     for (severity, heading) in [("critical", "Critical"), ("warning", "Warnings"), ("note", "Notes")] {
         let found = report.findings.iter().filter(|found| found.severity == severity);
-        let rows = found.map(|found| vec![found.kind.clone(), place(found), detail(found), found.fix.clone()]).collect();
+        let rows =
+            found.map(|found| vec![found.kind.clone(), place(found), detail_with_needs(found), found.fix.clone()]).collect();
         blocks.extend([Block::Heading(heading), Block::Table(&["Kind", "Subject", "Detail", "Fix"], rows)]);
     }
     blocks
@@ -103,4 +104,8 @@ fn place(found: &v1::PostureFinding) -> String {
 
 fn detail(found: &v1::PostureFinding) -> String {
     if found.owner.is_empty() { found.detail.clone() } else { format!("{} (owner: {})", found.detail, found.owner) }
+}
+
+fn detail_with_needs(found: &v1::PostureFinding) -> String {
+    if found.needs.is_empty() { detail(found) } else { format!("{}; the fix needs {}", detail(found), found.needs) }
 }
