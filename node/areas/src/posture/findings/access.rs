@@ -210,11 +210,7 @@ fn wide(policy: &Policy) -> Option<Finding> {
     let (severity, place) =
         rule.environment.as_ref().map_or((Severity::Warning, "all environments"), |name| (Severity::Note, name.as_str()));
     let detail = format!("it allows {} on every path of {place}", Vec::from_iter(rule.capabilities.words()).join(", "));
-    Some(Finding::new(
-        Kind::WidePolicy,
-        severity,
-        policy.name.as_str(),
-        detail,
-        format!("holdfast policy review {} --apply", policy.name),
-    ))
+    let fix = format!("holdfast policy review {} --apply", policy.name);
+    let found = Finding::new(Kind::WidePolicy, severity, policy.name.as_str(), detail, fix);
+    Some(found.needs("a review of its proposal, which removes every unused permission"))
 }
