@@ -1,12 +1,15 @@
 """Another time of day for a test's processes, by libfaketime. The machine's clock and monotonic clocks stay real."""
 
 import shutil
+import subprocess
+import sys
 import tempfile
 import time
 from pathlib import Path
 from typing import ClassVar
 
 LIBRARY = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+OWNER = "import os, sys; print(os.environ.get('FAKETIME_SHARED', '')); sys.stdin.read()"
 
 
 class FakeClock:
@@ -27,15 +30,23 @@ class FakeClock:
             "FAKETIME_TIMESTAMP_FILE": str(self._file),
             "FAKETIME_CACHE_DURATION": "1",
             "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-            "FAKETIME_DISABLE_SHM": "1",
             # With this workaround on, timed waits return at once and idle threads spin.
             "FAKETIME_FORCE_MONOTONIC_FIX": "0",
             "NO_FAKE_STAT": "1",
         }
+        # libfaketime names a semaphore after each process that inherits none, and fails on one that a killed process left
+        # behind. So one process owns it for all.
+        self._owner = subprocess.Popen(
+            [sys.executable, "-uISc", OWNER], env=FakeClock.variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        )
+        assert self._owner.stdout
+        if shared := self._owner.stdout.readline().strip():
+            FakeClock.variables["FAKETIME_SHARED"] = shared
         return self
 
     def __exit__(self, *_: object) -> None:
         FakeClock.variables, FakeClock._offset_s = {}, 0
+        self._owner.communicate()
         shutil.rmtree(self._file.parent)
 
     @staticmethod
