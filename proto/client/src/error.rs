@@ -30,6 +30,11 @@ pub struct ClientError {
 
 impl ClientError {
     pub(crate) fn from_status(status: &Status, request_id: Uuid, endpoint: &str, attempts: u32) -> ClientError {
+        if let Some(http) = retry::gateway_error(status) {
+            let unavailable = Status::unavailable(format!("the load balancer reaches no ready node (HTTP {http})"));
+            let error = ClientError::from_status(&unavailable, request_id, endpoint, attempts);
+            return ClientError { outcome_unknown: true, ..error };
+        }
         // What a node answers has nothing below it: these are its words.
         let cause = std::error::Error::source(status);
         let message = cause.map_or_else(|| status.message().to_owned(), |cause| words::of(cause, endpoint));

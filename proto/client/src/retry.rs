@@ -24,9 +24,15 @@ pub(crate) fn may_help(status: &Status) -> bool {
     match status.code() {
         Code::Unavailable | Code::Unknown => !says(status, LATER),
         // A connection that breaks in the middle of a call surfaces as either, with the cause below it.
-        Code::Internal | Code::Cancelled => status.source().is_some(),
+        Code::Internal | Code::Cancelled => status.source().is_some() || gateway_error(status).is_some(),
         _ => says(status, AGAIN),
     }
+}
+
+/// The HTTP status of a load balancer's error page. gRPC defines these as unavailable, but tonic tries to decode the page.
+pub(crate) fn gateway_error(status: &Status) -> Option<&str> {
+    let (_, http) = status.message().split_once(" while receiving response with status: ")?;
+    (status.code() == Code::Internal && matches!(http.get(..3), Some("502" | "503" | "504"))).then_some(http)
 }
 
 /// Whether the node sends its callers to another one.

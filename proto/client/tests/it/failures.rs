@@ -21,6 +21,8 @@ fn only_what_can_end_differently_is_asked_again() {
     for code in [Code::NotFound, Code::PermissionDenied, Code::Aborted, Code::Internal, Code::DeadlineExceeded] {
         assert!(!may_help(&Status::new(code, "")), "{code:?}");
     }
+    let page = |http: &str| Status::internal(format!("protocol error: … while receiving response with status: {http}"));
+    assert!(may_help(&page("503 Service Unavailable")) && !may_help(&page("200 OK")));
     let mut status = Status::aborted("the ground has moved");
     status.metadata_mut().insert("holdfast-retry", "same-request-id".parse().unwrap());
     assert!(may_help(&status));
