@@ -110,7 +110,11 @@ pub(crate) fn renew_kit(out: &Path, ids: &[u64], names: &[String], automatic: Op
 }
 
 pub(crate) fn replace_ca(out: &Path, step: CaStep) -> Result<(), Failure> {
-    say_what_to_copy(out, &kit::replace_ca(out, step).map_err(failed)?, "has changed");
+    say_what_to_copy(
+        out,
+        &kit::replace_ca(out, step, &*node_core::ambient::Ambient::real().entropy).map_err(failed)?,
+        "has changed",
+    );
     let out = out.display();
     let next = match step {
         CaStep::Prepare => {

@@ -7,6 +7,7 @@ use node::restore::{self, Holding, Intent, Point, RecoverOptions, Wish};
 use node::restore_summary::{activation, describe};
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use tokio::time::Instant;
 
 #[derive(clap::Args)]
 pub(crate) struct Restore {
@@ -160,7 +161,7 @@ fn read_holding(file: &Path) -> Result<Holding, Failure> {
 
 fn run_restore(path: &Path, wish: &Wish, unseal_stdin: bool, json: bool) -> Result<(), Failure> {
     let (config, texts) = offline(path, unseal_stdin)?;
-    let started = std::time::Instant::now();
+    let started = Instant::now();
     let mut last = (String::new(), 0);
     let mut progress = |doing: &str, done: u64, total: u64| {
         let percent = done.saturating_mul(100) / total.max(1);

@@ -82,6 +82,10 @@ impl Promoter {
         Promoter { replica, published, channels, gate, wal, journal, disk, data, order, error: Mutex::default(), announced }
     }
 
+    pub fn disk(&self) -> Arc<dyn Disk> {
+        self.disk.clone()
+    }
+
     /// Asks all members, and decides what a promotion has to do. It changes nothing.
     pub async fn plan(&self, without: &[u64]) -> Result<Plan, String> {
         let members: Vec<u64> = self.replica.members().into_keys().filter(|id| !raft::is_read_node(*id)).collect();

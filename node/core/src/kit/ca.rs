@@ -14,7 +14,7 @@ use rcgen::KeyPair;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use std::path::{Path, PathBuf};
-use storage_crypto::entropy::{OsEntropy, random};
+use storage_crypto::entropy::{Entropy, random};
 use x509_parser::parse_x509_certificate;
 
 pub(super) const NEXT: &str = "ca-next.key";
@@ -25,7 +25,7 @@ const END: &str = "-----END CERTIFICATE-----";
 ///
 /// # Errors
 /// When the step is out of order, the nodes use a CA that no kit generated, or the kit is incomplete.
-pub fn replace_ca(directory: &Path, step: CaStep) -> Result<Vec<u64>, KitError> {
+pub fn replace_ca(directory: &Path, step: CaStep, entropy: &dyn Entropy) -> Result<Vec<u64>, KitError> {
     let ids = nodes_of(directory)?;
     let of_nodes = |name: &str| ids.iter().map(|id| node_directory(directory, *id).join("tls").join(name)).collect::<Vec<_>>();
     let issuers = of_nodes("peer.pem").iter().map(|path| issuer_in(path)).collect::<Result<Vec<_>, _>>()?;
@@ -37,7 +37,7 @@ pub fn replace_ca(directory: &Path, step: CaStep) -> Result<Vec<u64>, KitError> 
     let first = |step: &str| KitError::Plan(format!("the steps are prepare, switch and finish: run --replace-ca {step} first"));
     match step {
         CaStep::Prepare if is_switched => return Err(first("finish")),
-        CaStep::Prepare => prepare(&next, &bundles)?,
+        CaStep::Prepare => prepare(&next, &bundles, entropy)?,
         CaStep::Switch => {
             if !is_switched {
                 if !next.exists() || !trusted.contains(&issuer_in(&next)?) {
@@ -109,10 +109,10 @@ fn issuer_in(path: &Path) -> Result<String, KitError> {
 }
 
 /// It does not need the old CA's key, which may be lost.
-fn prepare(next: &Path, bundles: &[PathBuf]) -> Result<(), KitError> {
+fn prepare(next: &Path, bundles: &[PathBuf], entropy: &dyn Entropy) -> Result<(), KitError> {
     if !next.exists() {
         // Some clients find an issuer by its name alone.
-        let suffix: [u8; 4] = random(&OsEntropy);
+        let suffix: [u8; 4] = random(entropy);
         let new = authority_named(&format!("{KIT_CA_NAME} {}", storage_crypto::hex::encode(&suffix)))?;
         replace(next, [new.key().serialize_pem(), new.pem()].concat().as_bytes(), 0o600)?;
     }

@@ -18,7 +18,7 @@ use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{Disk, RealDisk, SnapshotReader};
+use storage::{Disk, SnapshotReader};
 use storage_backup::{BackupSet, Entry, EntryKind, Store};
 use storage_crypto::hex;
 use tokio::runtime::Handle;
@@ -44,11 +44,17 @@ pub struct BackupSurvey {
 
 impl BackupSurvey {
     /// A dry run of the catching up, from a running standby's state. Files that it does not reach are judged by their manifests.
-    pub async fn preview(place: &Place, sealing: Arc<Sealing>, view: &View, node: u64) -> io::Result<BackupSurvey> {
+    pub async fn preview(
+        disk: Arc<dyn Disk>,
+        place: &Place,
+        sealing: Arc<Sealing>,
+        view: &View,
+        node: u64,
+    ) -> io::Result<BackupSurvey> {
         let (place, state) = (place.setting().map(str::to_owned), &view.state);
         let standing = Standing { state: state.in_epoch(state.recovery().started_epoch()), chain: view.chain };
         let surveyed = tokio::task::spawn_blocking(move || -> io::Result<BackupSurvey> {
-            let mut catch_up = CatchUp::new(&RealDisk, &sealing, vec![node], &standing)?;
+            let mut catch_up = CatchUp::new(&*disk, &sealing, vec![node], &standing)?;
             let is_finished = Handle::current().block_on(catch_up.read_within(place.as_deref(), PREVIEW_TIMEOUT));
             if !is_finished {
                 catch_up

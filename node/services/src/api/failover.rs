@@ -69,7 +69,7 @@ impl FailoverService {
         self.seal.prove(current.into_iter().map(Zeroizing::new).collect(), origin).await?;
         let (place, view) = (self.door.archive.place(), self.door.view());
         let epoch = view.state.recovery().started_epoch();
-        let backup = BackupSurvey::preview(&place, self.door.sealing.clone(), &view, self.door.node_id);
+        let backup = BackupSurvey::preview(self.promoter.disk(), &place, self.door.sealing.clone(), &view, self.door.node_id);
         let (plan, backup) = tokio::join!(self.promoter.plan(&without), backup);
         let backup = backup.map_err(|error| Refused::fault("read the backup location", &error))?;
         let plan = plan.map_err(Refused::failed_precondition)?;

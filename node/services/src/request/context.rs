@@ -334,12 +334,7 @@ impl ServiceContext {
         }
         let (decided, view) = submitted
             .inspect_err(|_| metrics::counter!("holdfast_operations_lost_total", "operation" => operation.word()).increment(1))?;
-        metrics::histogram!("holdfast_operation_seconds", "operation" => operation.word()).record(began.elapsed());
-        metrics::counter!("holdfast_operations_total", "operation" => operation.word(), "refused" => if decided.answer.is_ok() { "no" } else { "yes" })
-            .increment(1);
-        if decided.answer.as_ref().is_err_and(Rejection::is_denial) {
-            metrics::counter!("holdfast_denials_total").increment(1);
-        }
+        record_metrics(operation, began, decided.answer.as_ref().err());
         if caller.is_early && matches!(decided.answer, Err(Rejection::NotAuthenticated)) {
             return Err(Refused::unavailable(NOT_JOINED));
         }
@@ -484,5 +479,14 @@ fn malformed(operation: Operation, (environment, subject): (&str, &str), rejecti
         environment: quote(environment, limits::NAME_BYTES_MAX),
         subject: quote(subject, limits::PATH_BYTES_MAX),
         rejection: rejection.quotable(),
+    }
+}
+
+fn record_metrics(operation: Operation, began: Instant, refusal: Option<&Rejection>) {
+    metrics::histogram!("holdfast_operation_seconds", "operation" => operation.word()).record(began.elapsed());
+    metrics::counter!("holdfast_operations_total", "operation" => operation.word(), "refused" => if refusal.is_none() { "no" } else { "yes" })
+        .increment(1);
+    if refusal.is_some_and(Rejection::is_denial) {
+        metrics::counter!("holdfast_denials_total").increment(1);
     }
 }
