@@ -13,6 +13,9 @@ pub(crate) struct Unfence {
     /// The epoch to revoke (default: the one that has fenced this node)
     #[arg(long)]
     epoch: Option<u32>,
+    /// Revoke the epoch even if it has saved changes over more than an hour
+    #[arg(long)]
+    force: bool,
     /// Read unseal shares or the passphrase from standard input, one per line
     #[arg(long)]
     unseal_stdin: bool,
@@ -21,7 +24,8 @@ pub(crate) struct Unfence {
 impl Unfence {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
-        let Unfenced { epoch, location } = runtime()?.block_on(unfence(&config, &ambient, texts, self.epoch)).map_err(failed)?;
+        let Unfenced { epoch, location } =
+            runtime()?.block_on(unfence(&config, &ambient, texts, self.epoch, self.force)).map_err(failed)?;
         say(&match location {
             Some(location) => format!(
                 "Epoch {epoch} is revoked, and restores ignore it. Fenced nodes that read {location} restart within seconds; run this \

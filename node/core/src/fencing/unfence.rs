@@ -13,6 +13,8 @@ use zeroize::Zeroizing;
 
 const POLL: Duration = Duration::from_secs(1);
 const LOCATION_TIMEOUT: Duration = Duration::from_secs(10);
+/// An epoch that has saved changes for longer may be production that is down, not a trial.
+const TRIAL_MAX_MS: u64 = 3_600_000;
 
 /// What [`unfence`] did.
 pub struct Unfenced {
@@ -26,11 +28,13 @@ pub struct Unfenced {
 ///
 /// # Errors
 /// When there is nothing to revoke, that epoch still runs, or the seal or the location cannot be used.
+/// Without `force`, also when that epoch has saved changes over more than an hour.
 pub async fn unfence(
     config: &Config,
     ambient: &Ambient,
     texts: Vec<Zeroizing<String>>,
     epoch: Option<u32>,
+    force: bool,
 ) -> Result<Unfenced, BootError> {
     let data = &config.node.data;
     let fenced_by = Marker::read(data).map_err(failed("read the data directory"))?.and_then(|marker| marker.successor());
@@ -44,6 +48,9 @@ pub async fn unfence(
     if config.backup.to.is_some() || !is_fenced {
         let store = Place::new(config.backup.to.clone()).store().await.map_err(failed("open the backup location"))?;
         check_revocable(&store, &revocation, is_fenced).await?;
+        if !force {
+            check_short_lived(&store, &revocation).await?;
+        }
         store.put_revocation(&revocation, &signer).await.map_err(failed("save the revocation"))?;
         location = Some(store.place().to_owned());
     }
@@ -92,6 +99,35 @@ async fn check_revocable(store: &Store, revocation: &Revocation, is_fenced: bool
     }
 }
 
+async fn check_short_lived(store: &Store, revocation: &Revocation) -> Result<(), BootError> {
+    let set = store.set().await.map_err(failed("list the snapshots"))?.of_cluster(&revocation.cluster);
+    let saved_ms: Vec<u64> =
+        set.entries.iter().filter(|entry| entry.epoch == revocation.epoch).map(|entry| entry.created_ms).collect();
+    check_span(revocation.epoch, &saved_ms)
+}
+
+fn check_span(epoch: u32, saved_ms: &[u64]) -> Result<(), BootError> {
+    let span_ms = saved_ms.iter().max().zip(saved_ms.iter().min()).map_or(0, |(last, first)| last - first);
+    if span_ms <= TRIAL_MAX_MS {
+        return Ok(());
+    }
+    let span = proto_time::duration::approximate(span_ms);
+    Err(refused(format!(
+        "epoch {epoch} has saved changes over {span}, so it may be production. This cluster does not have them, and restores would \
+         ignore them. To give them up, add --force"
+    )))
+}
+
 fn refused(cause: String) -> BootError {
     BootError { doing: "unfence".to_owned(), cause }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::check_span;
+
+    #[test]
+    fn only_an_epoch_that_saved_for_over_an_hour_is_refused() {
+        assert_eq!([3_600_005, 3_600_006].map(|last_ms| check_span(7, &[last_ms, 5]).is_ok()), [true, false]);
+    }
 }
