@@ -100,7 +100,7 @@ async fn check_revocable(store: &Store, revocation: &Revocation, is_fenced: bool
 }
 
 async fn check_short_lived(store: &Store, revocation: &Revocation) -> Result<(), BootError> {
-    let set = store.set().await.map_err(failed("list the snapshots"))?.of_cluster(&revocation.cluster);
+    let set = store.whole_set().await.map_err(failed("list the snapshots"))?.of_cluster(&revocation.cluster);
     let saved_ms: Vec<u64> =
         set.entries.iter().filter(|entry| entry.epoch == revocation.epoch).map(|entry| entry.created_ms).collect();
     check_span(revocation.epoch, &saved_ms)
