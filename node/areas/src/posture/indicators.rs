@@ -5,12 +5,17 @@ use node_domain::guard::Severity;
 use node_services::health::Indicator;
 use node_services::health::indicators::{pass, warn};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 pub(super) const ROOT_TOKEN: &str = "root-token";
 pub(super) const ROLE_IDS: &str = "role-ids";
 const ROLES_NAMED_MAX: usize = 10;
+const EXPOSURES: &str = "exposures";
+/// An ordinary search, after an offboarding or an upgrade, ends sooner.
+const SEARCH_GRACE: Duration = Duration::from_secs(45);
 
-pub(super) fn of(findings: &[Finding]) -> Vec<Indicator> {
+/// `gap` says why exposures may be missing, and how long the search for them has lasted.
+pub(super) fn of(findings: &[Finding], gap: Option<(&str, Duration)>) -> Vec<Indicator> {
     let names: BTreeSet<_> = Kind::all().filter_map(Kind::indicator).collect();
     let indicator = |name: &'static str| {
         let open: Vec<_> =
@@ -18,6 +23,7 @@ pub(super) fn of(findings: &[Finding]) -> Vec<Indicator> {
         match name {
             ROOT_TOKEN => Some(root_token(open.len())),
             ROLE_IDS => (!open.is_empty()).then(|| role_ids(&open)),
+            EXPOSURES if open.is_empty() && gap.is_some() => gap.map(|(why, lasted)| incomplete_search(why, lasted)),
             _ => Some(summary(name, &open)),
         }
     };
@@ -31,6 +37,12 @@ fn summary(name: &'static str, open: &[&Finding]) -> Indicator {
     let kinds: BTreeSet<_> = open.iter().map(|found| found.kind.word()).collect();
     let why = format!("holdfast posture --kind {} shows what to do", Vec::from_iter(kinds).join(","));
     warn(name, "something needs attention".to_owned()).because(why).with(open.len() as f64, "findings")
+}
+
+fn incomplete_search(why: &str, lasted: Duration) -> Indicator {
+    let text = "the search for exposures is incomplete".to_owned();
+    let indicator = if lasted < SEARCH_GRACE { pass(EXPOSURES, text) } else { warn(EXPOSURES, text).because(why.to_owned()) };
+    indicator.with(0.0, "findings")
 }
 
 /// Unauthenticated clients are not told that there is a root token.
@@ -53,4 +65,16 @@ fn role_ids(open: &[&Finding]) -> Indicator {
         names.join(", ")
     );
     warn(ROLE_IDS, "some credentials should be replaced".to_owned()).because(why).with(open.len() as f64, "roles")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, SEARCH_GRACE, of, pass};
+
+    #[test]
+    fn an_incomplete_search_warns_only_when_it_lasts() {
+        let passing = pass("any", String::new()).status;
+        let is_quiet = |lasted| of(&[], Some(("unreadable", lasted))).iter().all(|indicator| indicator.status == passing);
+        assert_eq!([Duration::ZERO, SEARCH_GRACE].map(is_quiet), [true, false]);
+    }
 }

@@ -5,8 +5,10 @@ use super::notices::Notices;
 use super::service::Shared;
 use super::viewer::Viewer;
 use super::{indicators, metrics};
+use node_domain::operation::MAINTENANCE_LEVEL;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// The pause between scans grows with the state, so that scanning takes a small share of a core at any size.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
@@ -15,6 +17,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(300);
 pub(super) async fn run(shared: Arc<Shared>) {
     let scope = Scope { kinds: Kind::all().filter(|kind| kind.is_monitored()).collect(), ..Scope::everything() };
     let (mut notices, mut pause) = (Notices::default(), PAUSE_MIN);
+    let mut gap_since: Option<Instant> = None;
     loop {
         tokio::time::sleep(pause).await;
         let view = shared.services().view();
@@ -27,7 +30,11 @@ pub(super) async fn run(shared: Arc<Shared>) {
         let viewer = Viewer::cluster(&shared, view, now);
         let Ok(survey) = findings::survey(&shared, viewer.clone(), scope.clone()).await else { continue };
         shared.dates.sweep();
-        *shared.indicators.lock() = indicators::of(&survey.findings);
+        let gap = viewer.state().exposure_gap();
+        let is_searching = gap.is_some() && viewer.state().members().level() >= MAINTENANCE_LEVEL;
+        gap_since = is_searching.then(|| gap_since.unwrap_or_else(Instant::now));
+        let lasted = gap_since.as_ref().map_or(Duration::ZERO, Instant::elapsed);
+        *shared.indicators.lock() = indicators::of(&survey.findings, gap.map(|why| (why, lasted)));
         metrics::set_findings(&survey.findings);
         let due = notices.due(viewer.state(), &survey.findings);
         // Nodes of older releases cannot read every kind of alert.

@@ -40,7 +40,7 @@ pub(super) struct MaintenanceService(pub(super) Arc<Shared>);
 impl Shared {
     pub(super) fn new(context: FeatureContext) -> Shared {
         let scans = Arc::new(Semaphore::new(SCANS_MAX));
-        let (indicators, dates) = (Mutex::new(super::indicators::of(&[])), Arc::new(ValueDates::new(&context.services)));
+        let (indicators, dates) = (Mutex::new(super::indicators::of(&[], None)), Arc::new(ValueDates::new(&context.services)));
         Shared {
             context,
             parts: OnceLock::new(),
