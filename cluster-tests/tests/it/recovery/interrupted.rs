@@ -26,4 +26,12 @@ async fn an_interrupted_drill_removes_the_seal_key_and_reports_nothing() {
         assert_eq!(entries().collect::<Vec<_>>(), [] as [PathBuf; 0], "{signal} at {sign}");
         assert!(!report.exists() && !kill("-0", &group), "{signal} at {sign}: a report or a process is left");
     }
+    let mut command = desk.command("holdfast", &["drill"]);
+    let mut drill = command.arg("--from").arg(&set).arg("--seal").arg(&seal).env("TMPDIR", scratch.path()).spawn().unwrap();
+    let has_logged = |directory: PathBuf| directory.join("kit/node2.log").metadata().is_ok_and(|log| log.len() > 0);
+    until("the last node runs", async || entries().any(has_logged)).await;
+    drill.kill().unwrap();
+    drill.wait().unwrap();
+    let search = || Command::new("pgrep").arg("-f").arg(scratch.path()).output().unwrap();
+    until("the nodes of the killed drill have ended", async || search().stdout.is_empty()).await;
 }

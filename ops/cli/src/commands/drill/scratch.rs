@@ -3,6 +3,7 @@
 use std::{
     fs::File,
     io::Write,
+    os::unix::process::CommandExt,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     time::{Duration, Instant},
@@ -58,6 +59,8 @@ pub(super) struct Scratch {
     /// Opens the scratch seal. It is never written, so a drill that is killed leaves nothing readable.
     seal_key: Zeroizing<String>,
     children: Vec<Child>,
+    /// One for each node.
+    watchdogs: Vec<Child>,
 }
 
 impl Scratch {
@@ -67,7 +70,16 @@ impl Scratch {
         let directory = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
         let (cluster, seal) = (file.cluster(), directory.path().to_owned());
         let seal_key = write_seal(&seal, file, &ring)?;
-        let scratch = Scratch { server, directory, addresses: addresses()?, cluster, ring, seal_key, children: Vec::new() };
+        let scratch = Scratch {
+            server,
+            directory,
+            addresses: addresses()?,
+            cluster,
+            ring,
+            seal_key,
+            children: Vec::new(),
+            watchdogs: Vec::new(),
+        };
         let mut arguments = vec!["kit".to_owned(), "--out".to_owned(), scratch.kit().display().to_string()];
         arguments.extend(["--around".to_owned(), seal.display().to_string()]);
         for (id, (client, peer)) in (FIRST_ID..).zip(&scratch.addresses) {
@@ -169,7 +181,15 @@ impl Scratch {
                 .stdout(Stdio::null())
                 .stderr(log)
                 .spawn();
-            self.children.push(child.map_err(|error| Failure::io("cannot start a node", &error))?);
+            let child = child.map_err(|error| Failure::io("cannot start a node", &error))?;
+            let started = watchdog(child.id());
+            self.children.push(child);
+            match started {
+                Ok(process) => self.watchdogs.push(process),
+                // A container image may have no shell. There the nodes end with the container.
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                Err(error) => return Err(Failure::io("cannot start the watchdog of a node", &error)),
+            }
         }
         let mut clients = Vec::new();
         for (address, _) in &self.addresses {
@@ -218,7 +238,8 @@ impl Scratch {
 
     /// Ends the processes.
     pub(super) fn stop(&mut self) {
-        for mut child in self.children.drain(..) {
+        // Watchdogs first, so that none signals a process id that has been reused.
+        for mut child in self.watchdogs.drain(..).chain(self.children.drain(..)) {
             // One that has ended by itself is gone already.
             let _ = child.kill();
             let _ = child.wait();
@@ -230,6 +251,13 @@ impl Drop for Scratch {
     fn drop(&mut self) {
         self.stop();
     }
+}
+
+/// Kills `pid` when its own standard input closes, which happens when this process is killed.
+fn watchdog(pid: u32) -> std::io::Result<Child> {
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", "trap '' HUP INT TERM; read -r _; kill -KILL $1", "sh"]).arg(pid.to_string());
+    shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
 }
 
 /// Whether all know the same leader.
