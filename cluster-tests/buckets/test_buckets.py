@@ -88,7 +88,8 @@ class ObjectLock(Conformance, Bucket):
     server, tool = buckets.MinIO, "minio"
 
     def test_the_location_of_the_last_release_restores_at_each_step_of_a_rolling_upgrade(self):
-        old = Path(subprocess.check_output([testkit.REPOSITORY / "ops/released/build.sh", RELEASE], text=True).strip())
+        build = [testkit.REPOSITORY / "ops/released/build.sh", RELEASE]
+        old = Path(os.environ.get("HOLDFAST_OLD_BIN") or subprocess.check_output(build, text=True).strip())
         live = self._create(3, f"backup.to={self.location}", programs=old)
         live.start()
         live.programs = testkit.BIN
