@@ -47,7 +47,13 @@ class Conformance:
         live.lose()
         restored = self.restore(live)
         self.assertEqual((restored.get("app/key"), restored.get("app/large9")), ("last", large[9]))
-        self.assertEqual(len(restored.json("audit", "query", "--operation=secret.read", "--subject=app/large0")["records"]), 1)
+
+        def reads():
+            found = restored.json("audit", "query", "--operation=secret.read", "--subject=app/large0")
+            self.assertTrue(found["records"] or found["coverage"]["gaps"], "an incomplete answer says so")
+            return found["records"]
+
+        self.assertEqual(len(until("the audit log is fetched", reads, pause=0.5)), 1)
         restored.settled(saved=restored.put("app/key", "after the restore"))
 
     def test_only_a_takeover_stops_production(self):
