@@ -28,7 +28,12 @@ fn every_flag_of_the_server_is_refused_when_repeated_unless_it_is_a_list() {
             else {
                 continue;
             };
-            let value = if flag == "--seal" { "none" } else { "1" };
+            let value = match flag {
+                "--seal" => "none",
+                "--auto-renew" => "on",
+                "--replace-ca" => "prepare",
+                _ => "1",
+            };
             let once =
                 if words.next().is_some_and(|word| word.starts_with('<')) { format!("{flag}={value}") } else { flag.to_owned() };
             let (code, output) = holdfastd(&[command, &once, &once]);
