@@ -53,7 +53,7 @@ class CloudKms(gcp.SecretManager):
         super().__init__()
         self.enabled = dict.fromkeys(names, True)
         self.primary, self.oldest_enabled, self.may_encrypt = 1, 1, True
-        self.versions: dict[str, int] = {}
+        self.key_versions: dict[str, int] = {}
         self.plaintexts: dict[tuple[str, str, str], str] = {}
 
     def handle(self, request: Request, call: Call) -> Response:
@@ -72,11 +72,11 @@ class CloudKms(gcp.SecretManager):
             if not self.may_encrypt:
                 raise gcp_secret.error("PERMISSION_DENIED", "Permission 'cloudkms.cryptoKeyVersions.useToEncrypt' denied.")
             handle = base64.b64encode(secrets.token_bytes(113)).decode()
-            self.versions[handle] = self.primary
+            self.key_versions[handle] = self.primary
             self.plaintexts[name, context, handle] = body["plaintext"]
             return reply({"name": f"{self.KEYS}/{name}/cryptoKeyVersions/{self.primary}", "ciphertext": handle})
         if (match[2], *body) == ("decrypt", "ciphertext") and (found := self.plaintexts.get((name, context, body["ciphertext"]))):
-            version = self.versions[body["ciphertext"]]
+            version = self.key_versions[body["ciphertext"]]
             if version < self.oldest_enabled:
                 raise gcp_secret.error("FAILED_PRECONDITION", f"{version} is not enabled, current state is: DISABLED.")
             return reply({"plaintext": found, "usedPrimary": True} if version == self.primary else {"plaintext": found})
