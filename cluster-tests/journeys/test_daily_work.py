@@ -8,7 +8,7 @@ import subprocess
 import pytest
 from conftest import require
 from team import ADMIN
-from testkit import REPOSITORY, Cluster, Guide, Terminal
+from testkit import REPOSITORY, Cluster, Guide, Terminal, until
 
 CONFLICT, PARTIAL = 6, 9
 AWKWARD = {"DB_PASSWORD": "pa$$word ${HOME} #1", "QUOTES": 'it\'s "x" `y` \\n \\$z \\', "LINES": " one\r\nKöln\n"}
@@ -195,7 +195,7 @@ def test_edit_a_folder_and_correct_a_syntax_error(dev):
 def test_rotate_and_see_who_has_read_it(dev):
     before = dev.sh("holdfast put $APP/key --generate 32 -q; holdfast get $APP/key")
     dev.sh("holdfast rotate now $APP/key")
-    assert dev.sh("holdfast get $APP/key") != before
+    until("the leader has rotated it", lambda: dev.sh("holdfast get $APP/key") != before)
     # The audit log needs a permission of its own, which the team's lead has.
     assert "devi@example.org" in dev.company.sh("lee", f"holdfast secret readers development:{dev.app}/key")
 
