@@ -47,6 +47,8 @@ pub struct AuditVerdict {
     pub last: u64,
     /// Whether the files were decrypted, and their hash chain recomputed.
     pub chain_verified: bool,
+    /// Earlier records were not checked, because only the key shows whether the archive has them.
+    pub needs_key: bool,
     /// Why earlier records cannot be restored.
     pub problem: Option<String>,
 }
@@ -74,7 +76,7 @@ impl Store {
             return Ok(None);
         }
         let (mut verifier, segments) = (ChainVerifier::new(scope.cluster, scope.identity_key), self.archived_segments().await?);
-        let (mut at, mut listed_again_at, mut problem) = (scope.last, None, None);
+        let (mut at, mut listed_again_at, mut problem, mut needs_key) = (scope.last, None, None, false);
         while at.record >= scope.first.max(1) {
             let candidates = ChainVerifier::candidates(&files, at.record);
             let fault = match verifier.step_back(self, &candidates, at).await {
@@ -94,17 +96,16 @@ impl Store {
                 // A cluster that was restored without its audit log begins a new one.
                 let successions = self.successions(&hex::encode(&scope.cluster), 0).await?;
                 let is_beginning = candidates.is_empty() && successions.iter().any(|restore| restore.revision == at.record);
-                // Only the key shows where the newest segment ends.
+                // Records may be archived before they are copied, and only the key shows where the newest segment ends.
                 let may_be_archived = scope.identity_key.is_none() && !segments.is_empty();
-                let begins_later = files.iter().all(|file| file.first > at.record);
-                let is_complete = is_beginning || (may_be_archived && begins_later);
+                needs_key = may_be_archived && candidates.is_empty() && files.iter().any(|file| file.first > at.record);
                 let hint = if may_be_archived { "; add --seal-file to look for it in the archive" } else { "" };
-                problem = (!is_complete).then(|| format!("{fault}{hint}"));
+                problem = (!is_beginning && !needs_key).then(|| format!("{fault}{hint}"));
                 break;
             }
         }
         let chain_verified = scope.identity_key.is_some();
-        Ok(Some(AuditVerdict { first: at.record + 1, last: scope.last.record, chain_verified, problem }))
+        Ok(Some(AuditVerdict { first: at.record + 1, last: scope.last.record, chain_verified, needs_key, problem }))
     }
 
     /// The files of one cluster, sorted, without those of an abandoned history.

@@ -125,6 +125,9 @@ pub(super) async fn verify(
     if audit.is_none() && restorable.revision > 0 {
         session.out.note("this location has no audit backup, so a cluster restored from it has no earlier audit records");
     }
+    if let Some(AuditVerdict { first, needs_key: true, .. }) = &audit {
+        session.out.warn(&format!("audit records before {first} were not checked: add --seal-file to look in the archive"));
+    }
     if keys.is_none() {
         session.out.note("whether your seal decrypts these files was not checked: add --seal-file");
     }
