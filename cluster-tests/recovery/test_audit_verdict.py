@@ -28,7 +28,7 @@ class AuditVerdict(Case):
         last = self.save("v2")
         shutil.copytree(self.backups, self.offsite)
         audit = self.live.json("snapshot", "verify", self.offsite, self.seal)["audit"]
-        self.assertEqual(audit, {"first": 1, "last": last, "chain_verified": True, "problem": None})
+        self.assertEqual(audit, {"first": 1, "last": last, "chain_verified": True, "needs_key": False, "problem": None})
         files = sorted(self.offsite.glob("audit/*/*.records"))
         for file in files:
             contents = file.read_bytes()
