@@ -1,6 +1,6 @@
 //! Alerts: what somebody should look at, kept until it was delivered wherever it should go, and a while longer.
 
-use super::sink::Sink;
+use super::sink::{Sink, SinkKind};
 use crate::ids::{PrincipalName, SinkName, Stamp};
 use crate::limits;
 use crate::operation::{CONTROLS_LEVEL, MAINTENANCE_LEVEL};
@@ -75,6 +75,8 @@ words! {
         Protection "protection",
         /// An external store is down or back, or a secret in it has drifted or cannot be synced.
         Store "store",
+        /// A request waits for approval. Emergencies have kinds of their own, because they are urgent.
+        Approval "approval",
     }
 }
 
@@ -200,10 +202,19 @@ impl Outbox {
     }
 
     /// The sinks that receive alerts of this kind and severity, by name. Test alerts ignore routing, so that every sink can be tested.
+    ///
+    /// A request for approval is a note, because nothing is wrong, yet people must see it. It goes wherever warnings go, except to
+    /// pagers, and to every sink that names its kind.
     pub fn sinks_for(&self, kind: AlertKind, severity: Severity) -> impl Iterator<Item = &Arc<Sink>> {
         let is_routed =
             move |sink: &Sink| kind == AlertKind::Test || self.routes.get(&sink.name).is_none_or(|kinds| kinds.contains(&kind));
-        self.sinks.values().filter(move |sink| sink.least <= severity && is_routed(sink))
+        let is_important = move |sink: &Sink| match kind {
+            AlertKind::Approval => {
+                self.routes.contains_key(&sink.name) || (sink.least < Severity::Critical && sink.kind != SinkKind::PagerDuty)
+            }
+            _ => sink.least <= severity,
+        };
+        self.sinks.values().filter(move |sink| is_important(sink) && is_routed(sink))
     }
 
     /// What was counted.

@@ -68,7 +68,8 @@ impl PromotionsService {
     async fn get(&self, call: Call<v1::PromotionRequest>) -> Reply<v1::Promotion> {
         let (caller, message) = self.0.receive(call, Operation::PromotionRead);
         let command = guard(GuardCommand::ReadPromotion { id: message.id });
-        show(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)
+        let done = self.0.submit(&caller, &message, Ok(command)).await?;
+        Ok(v1::Promotion { actions: self.actions(&caller, &done.view, message.id), ..show(&caller, &done, message.id)? })
     }
 
     async fn list(&self, call: Call<v1::ListPromotionsRequest>) -> Reply<v1::ListPromotionsResponse> {
@@ -107,6 +108,18 @@ impl PromotionsService {
 }
 
 impl PromotionsService {
+    /// What the caller may do with a promotion now, according to the rules that would decide it.
+    fn actions(&self, caller: &Caller, view: &View, id: u64) -> Vec<String> {
+        let would_succeed = |command: GuardCommand| self.0.foresee(caller, &guard(command)).is_none();
+        let actions = [
+            ("approve", would_succeed(GuardCommand::ApprovePromotion { id })),
+            ("reject", would_succeed(GuardCommand::RejectPromotion { id, reason: String::new() })),
+            ("cancel", would_succeed(GuardCommand::CancelPromotion { id })),
+            ("apply", view.state.guard().promotions.plan(id).is_some_and(|plan| may_apply(view, caller, plan))),
+        ];
+        actions.into_iter().filter(|(_, is_allowed)| *is_allowed).map(|(action, _)| action.to_owned()).collect()
+    }
+
     async fn change(
         &self,
         call: Call<v1::PromotionRequest>,
@@ -117,6 +130,13 @@ impl PromotionsService {
         let command = guard(command(&message));
         show(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)
     }
+}
+
+fn may_apply(view: &View, caller: &Caller, plan: &Promotion) -> bool {
+    let now = view.state.stamp();
+    plan.is_open(now)
+        && view.state.approvals(plan, now).counting.len() >= view.state.approvals_needed(plan) as usize
+        && plan.items.iter().all(|item| may_promote(view, caller, (&plan.from, &item.from), (&plan.to, &item.to)).is_ok())
 }
 
 fn show(caller: &Caller, done: &Done, id: u64) -> Reply<v1::Promotion> {
@@ -175,12 +195,8 @@ impl ServiceContext {
         let found = view.state.guard().promotions.plan(id);
         let plan = found.filter(|plan| view.state.may_see_promotion(&asking, plan));
         let plan = plan.ok_or_else(|| Rejection::not_found("promotion", id))?;
-        let now = view.state.stamp();
-        let ready = plan.is_open(now)
-            && view.state.approvals(plan, now).counting.len() >= view.state.approvals_needed(plan) as usize
-            && plan.items.iter().all(|item| may_promote(&view, caller, (&plan.from, &item.from), (&plan.to, &item.to)).is_ok());
         // What cannot be applied is not opened; the leader says why.
-        let sealed = if ready { self.reseal(&view, plan).await? } else { Vec::new() };
+        let sealed = if may_apply(&view, caller, plan) { self.reseal(&view, plan).await? } else { Vec::new() };
         Ok(guard(GuardCommand::ApplyPromotion { id, sealed }))
     }
 

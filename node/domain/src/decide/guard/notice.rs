@@ -26,6 +26,28 @@ pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, 
     Some(Event::Guard(GuardEvent::AlertRaised { kind, severity, subject, text }))
 }
 
+/// Notifies the approvers of a new request. `noun` is the CLI's command for it, and `summary` says what is requested.
+/// The reason comes last, so that a long one does not push out the commands.
+pub(crate) fn approval_request(
+    state: &State,
+    noun: &str,
+    id: u64,
+    requester: &PrincipalName,
+    summary: &str,
+    reason: &str,
+) -> Option<Event> {
+    if state.members().level() < MAINTENANCE_LEVEL {
+        return None;
+    }
+    let requester = state.display_name(requester.as_str()).unwrap_or_else(|| requester.to_string());
+    let reason = if reason.is_empty() { String::new() } else { format!(" Reason: {reason}") };
+    let text = format!(
+        "{requester} requests approval: {summary}. Review it with `holdfast {noun} get {id}`, then run \
+         `holdfast {noun} approve {id}`.{reason}"
+    );
+    alert(state, AlertKind::Approval, Severity::Note, &format!("{noun} {id}"), text)
+}
+
 /// Alerts quote what users typed, and are read in mail and terminals. Control characters and bidirectional overrides are escaped.
 pub(crate) fn printable(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());

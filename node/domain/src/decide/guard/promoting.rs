@@ -33,6 +33,10 @@ impl Desk<'_> {
             approved_by: Vec::new(),
             state: PromotionState::Open,
         };
+        let summary =
+            format!("promote {} from {} to {}", quantity::count(plan.items.len(), "secret", "secrets"), plan.from, plan.to);
+        let notification = notice::approval_request(self.state, "promote", plan.id, &plan.requested_by, &summary, "")
+            .filter(|_| self.state.approvals_needed(&plan) > 0);
         let (id, to, compared) = (plan.id, plan.to.clone(), self.compared(&plan));
         let mut events = vec![Event::Guard(GuardEvent::PromotionPlanned { plan: Box::new(plan) })];
         let makers = self.makers();
@@ -41,6 +45,7 @@ impl Desk<'_> {
             events.push(Event::Guard(GuardEvent::PromotionMakersNoted { promotion: id, to, makers }));
         }
         events.extend(compared);
+        events.extend(notification);
         Ok((events, Answer::Versions(vec![id])))
     }
 

@@ -33,6 +33,7 @@ pub(super) fn promotion((state, asking): (&State, Option<&Asking<'_>>), plan: &P
         state: plan.word(needed, state.stamp()).to_owned(),
         reason,
         index,
+        actions: Vec::new(),
     }
 }
 

@@ -9,7 +9,10 @@ pub(super) fn page_of(alert: &Alert) -> String {
         (AlertKind::BreakGlass | AlertKind::BreakGlassReview, Some("break-glass"), Some(id)) => {
             format!("approvals/break-glass/{id}")
         }
-        (AlertKind::Promotion, Some("promotion"), Some(id)) => format!("approvals/promotions/{id}"),
+        (AlertKind::Promotion, Some("promotion"), Some(id)) | (AlertKind::Approval, Some("promote"), Some(id)) => {
+            format!("approvals/promotions/{id}")
+        }
+        (AlertKind::Approval, Some("change"), Some(id)) => format!("approvals/changes/{id}"),
         (AlertKind::Rotation, Some("emergency"), Some(_)) => "approvals".to_owned(),
         _ => "alerts".to_owned(),
     }
