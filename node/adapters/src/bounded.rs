@@ -100,6 +100,17 @@ impl Outside for Bounded {
         Box::pin(async move { self.within(self.outside()?.end_sessions(named(user)?)).await })
     }
 
+    fn end_replica_sessions<'a>(&'a self, user: &'a str, current: Option<&'a Login>) -> Answer<'a, ()> {
+        Box::pin(async move {
+            let ended = self.within(self.outside()?.end_replica_sessions(named(user)?, current)).await;
+            ended.map_err(|fault| current.into_iter().fold(fault, unquoted))
+        })
+    }
+
+    fn replica_problems(&self) -> Answer<'_, Vec<String>> {
+        Box::pin(async move { self.within(self.outside()?.replica_problems()).await })
+    }
+
     fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()> {
         Box::pin(async move {
             sound(login)?;

@@ -21,6 +21,7 @@ mod outside;
 mod panics;
 mod postgres;
 mod redis;
+mod replicas;
 pub mod ssh;
 pub mod stores;
 pub mod syslog;

@@ -12,13 +12,14 @@ mod passwords;
 mod privileges;
 mod quoting;
 mod removal;
+mod replication;
 mod second_user;
 mod session;
 
 use crate::entry::works;
 use crate::generate::PasswordPolicy;
 use crate::wire::Wire;
-use crate::{Answer, Fault, Login, Outside, Place, Rights};
+use crate::{Answer, Fault, Login, Outside, Place, Rights, replicas};
 use accounts::Account;
 use second_user::Remaining;
 use session::Session;
@@ -32,11 +33,13 @@ pub(crate) struct Mysql {
     wire: Wire,
     database: String,
     administrator: Login,
+    replicas: Vec<Mysql>,
 }
 
 impl Mysql {
     pub(crate) fn new(place: &Place, administrator: Login) -> Result<Mysql, Fault> {
-        Ok(Mysql { wire: Wire::new(&place.address, PORT, &place.tls)?, database: place.database.clone(), administrator })
+        let (primary, replicas) = replicas::split(place, &administrator, Mysql::new)?;
+        Ok(Mysql { wire: Wire::new(primary, PORT, &place.tls)?, database: place.database.clone(), administrator, replicas })
     }
 
     /// A session of the administrator, who needs no database.
@@ -174,6 +177,14 @@ impl Outside for Mysql {
 
     fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
         Box::pin(async move { self.enter_primary().await?.end_sessions(user).await })
+    }
+
+    fn end_replica_sessions<'a>(&'a self, user: &'a str, current: Option<&'a Login>) -> Answer<'a, ()> {
+        Box::pin(replicas::end_sessions(&self.replicas, user, current))
+    }
+
+    fn replica_problems(&self) -> Answer<'_, Vec<String>> {
+        Box::pin(replicas::problems(self, &self.replicas))
     }
 
     fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()> {

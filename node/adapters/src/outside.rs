@@ -65,6 +65,17 @@ pub trait Outside: Send + Sync {
     /// Ends the sessions that `user` has now. Who holds a valid password logs in again.
     fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()>;
 
+    /// Ends the sessions of `user` on the listed read replicas. Fails unless each has caught up: it accepts `current`, or without that has
+    /// locked the user.
+    fn end_replica_sessions<'a>(&'a self, _user: &'a str, _current: Option<&'a Login>) -> Answer<'a, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Why sessions on some read replicas cannot be ended: they are not listed, or not reachable.
+    fn replica_problems(&self) -> Answer<'_, Vec<String>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     /// Makes a user with these rights until `until_unix`, in seconds since 1970. The system ends its logins by itself then, where it can.
     fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()>;
 
@@ -158,7 +169,7 @@ impl FromStr for Kind {
 pub struct Place {
     /// What it speaks.
     pub kind: Kind,
-    /// `host:port`, or the address of a webhook. Several servers of Redis that share their users are separated by commas.
+    /// `host:port`, or the address of a webhook. Commas separate the servers of Redis, or a primary and then its read replicas.
     pub address: String,
     /// The database to log in to. Empty: the usual one.
     pub database: String,
@@ -173,6 +184,11 @@ pub enum Tls {
     Verified {
         /// Who may sign that certificate, as PEM, and nobody else. `None`: the authorities that this machine believes.
         ca_pem: Option<String>,
+    },
+    /// By TLS, with a certificate for any name. Only for databases.
+    CaOnly {
+        /// Who may sign that certificate, as PEM.
+        ca_pem: String,
     },
     /// Not at all: passwords can be read on the way. Only where somebody said so.
     Off,

@@ -4,6 +4,7 @@
 //! in one transaction each, which a pooler such as pgbouncer lets pass.
 
 mod removal;
+mod replication;
 mod rights;
 mod roles;
 mod second_user;
@@ -15,7 +16,7 @@ use postgres_protocol::escape::{escape_identifier as name, escape_literal as tex
 use crate::entry::works;
 use crate::outside::SHORTER_NAME;
 use crate::wire::Wire;
-use crate::{Answer, Fault, Login, Outside, Place, Rights};
+use crate::{Answer, Fault, Login, Outside, Place, Rights, replicas};
 use roles::Standing;
 use session::Session;
 
@@ -36,12 +37,14 @@ pub(crate) struct Postgres {
     wire: Wire,
     database: String,
     administrator: Login,
+    replicas: Vec<Postgres>,
 }
 
 impl Postgres {
     pub(crate) fn new(place: &Place, administrator: Login) -> Result<Postgres, Fault> {
         let database = if place.database.is_empty() { USUAL_DATABASE } else { &place.database };
-        Ok(Postgres { wire: Wire::new(&place.address, PORT, &place.tls)?, database: database.to_owned(), administrator })
+        let (primary, replicas) = replicas::split(place, &administrator, Postgres::new)?;
+        Ok(Postgres { wire: Wire::new(primary, PORT, &place.tls)?, database: database.to_owned(), administrator, replicas })
     }
 
     /// A session of the administrator.
@@ -181,6 +184,14 @@ impl Outside for Postgres {
 
     fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
         Box::pin(async move { self.enter_primary().await?.end_sessions(user).await })
+    }
+
+    fn end_replica_sessions<'a>(&'a self, user: &'a str, current: Option<&'a Login>) -> Answer<'a, ()> {
+        Box::pin(replicas::end_sessions(&self.replicas, user, current))
+    }
+
+    fn replica_problems(&self) -> Answer<'_, Vec<String>> {
+        Box::pin(replicas::problems(self, &self.replicas))
     }
 
     fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()> {

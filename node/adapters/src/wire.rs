@@ -18,6 +18,8 @@ use tokio_rustls::TlsConnector;
 
 use crate::{Fault, Tls};
 
+const CA_ONLY: &str = "For a database with a CA of its own, you can use --verify-ca instead";
+
 /// Both directions of a connection, protected or not.
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
@@ -26,6 +28,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 pub(crate) struct Wire {
     pub(crate) host: String,
     pub(crate) port: u16,
+    /// Whether a certificate from a trusted CA is enough, whatever host it names.
+    pub(crate) accepts_any_name: bool,
     security: Option<Security>,
 }
 
@@ -43,8 +47,13 @@ impl Wire {
         let security = match tls {
             Tls::Off => None,
             Tls::Verified { ca_pem } => Some(Security::new(ca_pem.as_deref())?),
+            Tls::CaOnly { ca_pem } => Some(Security::new(Some(ca_pem))?),
         };
-        Ok(Wire { host, port, security })
+        let mut wire = Wire { host, port, accepts_any_name: matches!(tls, Tls::CaOnly { .. }), security };
+        if wire.accepts_any_name {
+            wire.set_verifier(Vec::new())?;
+        }
+        Ok(wire)
     }
 
     /// Refuses servers that do not offer TLS 1.3, unless TLS is off.
@@ -59,14 +68,21 @@ impl Wire {
 
     /// Also accepts a server that presents one of the trusted certificates as its own, unless TLS is off.
     pub(crate) fn accept_pinned(&mut self) -> Result<(), Fault> {
+        let pinned = self.authorities().unwrap_or_default().to_vec();
+        self.set_verifier(pinned)
+    }
+
+    fn set_verifier(&mut self, pinned: Vec<CertificateDer<'static>>) -> Result<(), Fault> {
         let Some(security) = &mut self.security else { return Ok(()) };
         let (mut config, mut roots) = (ClientConfig::clone(&security.config), RootCertStore::empty());
         roots.add_parsable_certificates(security.authorities.iter().cloned());
         let usual = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), config.crypto_provider().clone()).build();
         let usual = usual.map_err(|error| Fault::Refused(format!("cannot set up TLS: {error}")))?;
-        config
-            .dangerous()
-            .set_certificate_verifier(Arc::new(pinning::PinningVerifier { pinned: security.authorities.clone(), usual }));
+        config.dangerous().set_certificate_verifier(Arc::new(pinning::PinningVerifier {
+            pinned,
+            accepts_any_name: self.accepts_any_name,
+            usual,
+        }));
         security.config = Arc::new(config);
         Ok(())
     }
@@ -138,12 +154,12 @@ impl Wire {
                 }
                 CertificateError::Expired | CertificateError::ExpiredContext { .. } => "has expired: renew it".to_owned(),
                 CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => format!(
-                    "contains no host name, like the one that MySQL generates for itself. Give the server a certificate with {} as a \
-                     subjectAltName",
+                    "contains no host name, like those of Cloud SQL and the one that MySQL generates. Give the server a certificate with {} \
+                     as a subjectAltName. {CA_ONLY}",
                     self.host
                 ),
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-                    format!("is not valid for {}: connect by a name that the certificate lists", self.host)
+                    format!("is not valid for {}: connect by a name that the certificate lists. {CA_ONLY}", self.host)
                 }
                 other if format!("{other:?}").contains("CaUsedAsEndEntity") => {
                     "is a CA certificate: give the server its own certificate, signed by that CA".to_owned()

@@ -93,7 +93,7 @@ SAMPLES = [
            "client_certificate private_key from_seq"),
     Sample("connection", f"{STAGING}/connections/x", f"{STAGING}/connections",
            {"kind": "postgres", "address": NOWHERE, "admin": "admin", "unchecked": True}, {"database": "a", "ca_pem": "@ca.pem"},
-           "update x --database b --unchecked", "database", "ca_pem", "tls_off"),
+           "update x --database b --unchecked", "database", "ca_pem", "tls_off verify_ca"),
     Sample("rotate", f"{STAGING}/schedules", f"{STAGING}/schedules", {"path": "x", "every": "monthly"},
            {"time_zone": "Europe/Berlin", "window": {"days": ["sat"], "from": "01:00", "to": "03:00"}, "strategy": "two-users",
             "grace_ms_min": MINUTE, "grace_ms_max": 2 * MINUTE, "connection": "db", "user": "a", "second_user": "b",

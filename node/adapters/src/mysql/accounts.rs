@@ -50,7 +50,7 @@ pub(super) struct Account {
     options: BTreeMap<&'static str, String>,
     /// The role that it works with, in MySQL.
     pub(super) default_role: Option<String>,
-    is_locked: bool,
+    pub(super) is_locked: bool,
 }
 
 impl Account {

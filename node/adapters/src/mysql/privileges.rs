@@ -11,12 +11,7 @@ use crate::Fault;
 const UNKNOWN_SESSION: u16 = 1094;
 /// Where `EXECUTE` may be granted for Amazon RDS's replacement of `KILL`.
 const RDS_KILL_SCOPES: [&str; 3] = ["*.*", "`mysql`.*", "PROCEDURE `mysql`.`rds_kill`"];
-/// Whether the server is read-only, and whether it receives changes from a source while no replica follows it. Two servers that follow each
-/// other are both primaries. Without `PROCESS` the threads of replication are not listed.
-const IS_REPLICA: &str = "SELECT CAST(@@global.read_only AS CHAR) NOT IN ('0', 'OFF') OR @@global.innodb_read_only, \
-    EXISTS (SELECT 1 FROM information_schema.processlist WHERE user = 'system user' \
-    AND (command = 'Slave_IO' OR command = 'Connect' AND (state LIKE '%source%' OR state LIKE '%master%'))) \
-    AND NOT EXISTS (SELECT 1 FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%')";
+const IS_READ_ONLY: &str = "SELECT CAST(@@global.read_only AS CHAR) NOT IN ('0', 'OFF') OR @@global.innodb_read_only";
 
 impl Session {
     /// The administrator's privileges, including those of its active roles. `SHOW GRANTS FOR` would only name the roles.
@@ -27,8 +22,10 @@ impl Session {
 
     /// Why users must not be changed on this server, if it is a replica. The administrator's privileges would override `read_only`.
     pub(super) async fn replica_problem(&mut self) -> Result<Option<String>, Fault> {
-        let answers = self.rows(IS_REPLICA, "show whether it is a replica").await?;
-        let is_replica = answers.iter().flatten().any(|answer| answer == "1");
+        let answers = self.rows(IS_READ_ONLY, "show whether it is a replica").await?;
+        let position = self.position().await?;
+        // Two servers that follow each other are both primaries.
+        let is_replica = answers.iter().flatten().any(|answer| answer == "1") || (position.follows && position.followers == 0);
         let server = &self.server;
         Ok(is_replica.then(|| {
             format!(

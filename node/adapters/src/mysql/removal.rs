@@ -6,7 +6,7 @@ use super::Mysql;
 use super::accounts::Account;
 use super::quoting::text;
 use super::session::{Session, told};
-use crate::Fault;
+use crate::{Fault, Outside as _};
 
 /// What runs with the rights of its maker, and stops working without it.
 const MADE: [(&str, &str); 4] = [
@@ -24,6 +24,8 @@ pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), Fault> {
         return Ok(());
     }
     session.end_sessions(user).await?;
+    // Before the user is dropped, so that a failure is retried.
+    server.end_replica_sessions(user, None).await?;
     let mut left = BTreeSet::new();
     for account in &accounts {
         let definer = format!("{user}@{}", account.host);

@@ -25,6 +25,9 @@ const LOCK_SECONDS_MAX: u64 = 4;
 const _: () = assert!(HELD_UP_SECONDS_MAX + LOCK_SECONDS_MAX < Fault::LATE.as_secs());
 /// Seconds after which the server ends a session that asks nothing, by the driver's count.
 const IDLE_SECONDS_MAX: usize = 60;
+/// The driver skips the name check only if the error's text contains `NotValidForName`. rustls no longer writes that, but it quotes the
+/// expected name. It verifies the chain first, and no other error has the name.
+const ANY_NAME: &str = "NotValidForName.invalid";
 
 /// Refusals of a login: wrong password, none asked for, locked in MySQL and in MariaDB, expired in two ways, blocked after failed logins in both.
 const DENIED: [u16; 8] = [1045, 1698, 3118, 4151, 1820, 1862, 3955, 4150];
@@ -53,7 +56,11 @@ impl Session {
     pub(super) async fn open(wire: &Wire, login: &Login, database: &str) -> Result<Session, NoEntry> {
         let tls = wire.authorities().map(|authorities| {
             let roots = authorities.iter().map(|authority| authority.to_vec().into()).collect();
-            SslOpts::default().with_root_certs(roots).with_disable_built_in_roots(true)
+            SslOpts::default()
+                .with_root_certs(roots)
+                .with_disable_built_in_roots(true)
+                .with_danger_skip_domain_validation(wire.accepts_any_name)
+                .with_danger_tls_hostname_override(wire.accepts_any_name.then_some(ANY_NAME))
         });
         let options = OptsBuilder::default()
             .ip_or_hostname(&wire.host)

@@ -5,7 +5,7 @@
 use super::roles::{Standing, freeing};
 use super::session::Session;
 use super::{BEGIN, Postgres, name, text};
-use crate::Fault;
+use crate::{Fault, Outside as _};
 
 pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
     let session = server.enter_primary().await?;
@@ -18,6 +18,8 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
     let take = format!("{BEGIN}{}GRANT {quoted} TO CURRENT_USER; COMMIT", freeing(user));
     session.change(&take, &format!("reassign the objects that {user} owns"), &[user]).await?;
     session.end_sessions(user).await?;
+    // Before the user is dropped: afterwards its sessions have no name to be found by.
+    server.end_replica_sessions(user, None).await?;
 
     let hand_on = handing_on(&session, user).await?;
     let clear = format!("{BEGIN}{hand_on}DROP OWNED BY {quoted}; COMMIT");

@@ -11,6 +11,8 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 #[derive(Debug)]
 pub(super) struct PinningVerifier {
     pub(super) pinned: Vec<CertificateDer<'static>>,
+    /// Pins the CAs instead: what they have signed needs no matching name either.
+    pub(super) accepts_any_name: bool,
     pub(super) usual: Arc<WebPkiServerVerifier>,
 }
 
@@ -24,7 +26,13 @@ impl ServerCertVerifier for PinningVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if !self.pinned.iter().any(|pinned| pinned[..] == certificate[..]) {
-            return self.usual.verify_server_cert(certificate, intermediates, name, ocsp, now);
+            // The name is checked last, after the chain and its dates.
+            return match self.usual.verify_server_cert(certificate, intermediates, name, ocsp, now) {
+                Err(Error::InvalidCertificate(
+                    CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+                )) if self.accepts_any_name => Ok(ServerCertVerified::assertion()),
+                verdict => verdict,
+            };
         }
         let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|_| CertificateError::BadEncoding)?;
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);

@@ -145,4 +145,6 @@ async fn a_generated_certificate_is_refused_for_having_no_name(server: &Database
     let outside = connect(Place { tls, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks());
     let why = refused(outside.check(&[]).await);
     assert!(why.contains("no host name") && why.contains("subjectAltName"), "{why}");
+    let tls = Tls::CaOnly { ca_pem: std::fs::read_to_string(data.join("ca.pem")).unwrap() };
+    connect(Place { tls, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks()).check(&[]).await.unwrap();
 }

@@ -5,6 +5,7 @@ use crate::limits;
 use crate::rejection::Rejection;
 use crate::words::words;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The audit log names a connection by this prefix and its name.
 pub const CONNECTION_PRINCIPALS: &str = "connection/";
@@ -51,6 +52,22 @@ pub enum SystemTls {
     },
     /// It speaks without TLS, because somebody said so.
     Off,
+    /// Its certificate is signed by one of these CAs, and may have any name.
+    CaOnly {
+        /// The CA certificates, as PEM.
+        authorities: String,
+    },
+}
+
+impl SystemTls {
+    /// The connection's own CA certificates, as PEM. Empty if it has none.
+    #[must_use]
+    pub fn authorities(&self) -> &str {
+        match self {
+            SystemTls::Verified { authorities } | SystemTls::CaOnly { authorities } => authorities,
+            SystemTls::Off => "",
+        }
+    }
 }
 
 /// An outside system, and who the cluster is there.
@@ -95,7 +112,13 @@ impl Connection {
         if [&self.address, &self.database].into_iter().any(|text| text.contains(char::is_control)) {
             return Err(Rejection::invalid(format!("connection {name}: the address must be a single line")));
         }
-        if let SystemTls::Verified { authorities } = &self.tls {
+        let has_url = self.kind.is_webhook() || self.kind.issues_keys();
+        if matches!(&self.tls, SystemTls::CaOnly { authorities } if authorities.is_empty() || has_url) {
+            return Err(Rejection::invalid(format!(
+                "connection {name}: verify_ca is only for databases, and needs the server's own CA certificate"
+            )));
+        }
+        if let SystemTls::Verified { authorities } | SystemTls::CaOnly { authorities } = &self.tls {
             let fits = authorities.is_empty() || authorities.contains("-----BEGIN CERTIFICATE-----");
             if !fits || authorities.len() > limits::AUTHORITIES_BYTES_MAX || authorities.contains("PRIVATE KEY") {
                 return Err(Rejection::invalid(format!(
@@ -118,7 +141,29 @@ impl Connection {
             }
             return self.check_url();
         }
-        let port = self.address.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains(['/', ' ', '@']));
+        let (primary, replicas) = self.servers();
+        let mut seen = BTreeSet::new();
+        for server in std::iter::once(primary).chain(replicas) {
+            self.check_server(server)?;
+            if !seen.insert(server) {
+                return Err(Rejection::invalid(format!("connection {name}: the address lists a server twice")));
+            }
+        }
+        Ok(())
+    }
+
+    /// The address of the primary, and those of its read replicas. Only PostgreSQL and MySQL have any.
+    #[must_use]
+    pub fn servers(&self) -> (&str, Vec<&str>) {
+        match self.address.split_once(',').filter(|_| matches!(self.kind, SystemKind::Postgres | SystemKind::Mysql)) {
+            Some((primary, replicas)) => (primary.trim(), replicas.split(',').map(str::trim).collect()),
+            None => (&self.address, Vec::new()),
+        }
+    }
+
+    fn check_server(&self, server: &str) -> Result<(), Rejection> {
+        let name = &self.name;
+        let port = server.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains(['/', ' ', '@']));
         match port.and_then(|(_, port)| port.parse::<u16>().ok()) {
             Some(1..) => Ok(()),
             _ => {
@@ -142,7 +187,6 @@ impl Connection {
     }
 
     pub(crate) fn size_hint(&self) -> usize {
-        let authorities = if let SystemTls::Verified { authorities } = &self.tls { authorities.len() } else { 0 };
-        self.address.len() + self.database.len() + authorities + limits::PATH_BYTES_MAX
+        self.address.len() + self.database.len() + self.tls.authorities().len() + limits::PATH_BYTES_MAX
     }
 }

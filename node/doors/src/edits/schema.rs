@@ -165,7 +165,7 @@ pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
         ],
         K::AuditStream => &[(Cleared, &["ca_pem"])],
         K::AuditRetention => &[(Lowered, &["keep_ms"])],
-        K::Connection => &[(Cleared, &["ca_pem"]), (Set, &["tls_off"])],
+        K::Connection => &[(Cleared, &["ca_pem"]), (Set, &["tls_off", "verify_ca"])],
         K::Schedule => &[(Cleared, &["window", "connection"])],
         K::CredentialRole => &[(Raised, &["ttl_ms_max"])],
         K::Store => &[

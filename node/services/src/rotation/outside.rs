@@ -38,6 +38,7 @@ fn place(connection: &Connection) -> Result<Place, String> {
 pub(super) fn tls(connection: &Connection) -> Tls {
     match &connection.tls {
         SystemTls::Off => Tls::Off,
+        SystemTls::CaOnly { authorities } => Tls::CaOnly { ca_pem: authorities.clone() },
         SystemTls::Verified { authorities } => {
             Tls::Verified { ca_pem: Some(authorities.clone()).filter(|authorities| !authorities.is_empty()) }
         }

@@ -212,7 +212,12 @@ impl Rotator {
                 self.send(("rotation: ending sessions", who), outside.end_sessions(&user)).await?;
                 seen.have_sessions_ended = true;
             }
-            Action::Record(RunStep::Ended) => self.verify_end(job, run, account, &*outside).await?,
+            Action::Record(RunStep::Ended) => {
+                if run.is_emergency() {
+                    self.end_replica_sessions(job, (run, account, connection), &*outside).await?;
+                }
+                self.verify_end(job, run, account, &*outside).await?;
+            }
             _ => {}
         }
         Ok(())

@@ -59,7 +59,7 @@ pub(crate) struct Put {
     /// postgres, mysql (MariaDB too), redis or webhook; key-webhook or aws-iam for a target that issues keys.
     #[arg(long)]
     kind: String,
-    /// The server's host:port, or the URL of a webhook or of IAM, without a password.
+    /// The server's host:port, or the URL of a webhook or of IAM, without a password. List replicas after the primary, separated by commas.
     #[arg(long, value_name = "HOST:PORT")]
     address: String,
     /// The database to log in to (default: the server's own).
@@ -71,6 +71,9 @@ pub(crate) struct Put {
     /// CA certificates (PEM) for verifying the server (default: those that the nodes trust).
     #[arg(long, value_name = "FILE", conflicts_with = "no_tls")]
     ca: Option<PathBuf>,
+    /// Verify only the CA, not the host name. For a database with a CA of its own, as in Cloud SQL.
+    #[arg(long, requires = "ca", conflicts_with = "no_tls")]
+    verify_ca: bool,
     /// Disable TLS; passwords are then sent unencrypted.
     #[arg(long)]
     no_tls: bool,
@@ -106,6 +109,7 @@ impl Put {
             address: self.address,
             database: self.database.unwrap_or_default(),
             tls_off: self.no_tls,
+            verify_ca: self.verify_ca,
             ca_pem: ca_pem.map(|text| text.to_string()).unwrap_or_default(),
             admin,
             unchecked: self.unchecked,
@@ -133,9 +137,7 @@ async fn check(session: &Session, name: String) -> Result<(), Failure> {
     let body = json!({ "name": name, "missing": answer.missing, "index": answer.index });
     answer.warnings.iter().for_each(|warning| session.out.warn(warning));
     if answer.missing.is_empty() && !answer.warnings.is_empty() {
-        return session
-            .out
-            .done(&body, &format!("{name} lets Holdfast log in, and can rotate only its administrator's own password"));
+        return session.out.done(&body, &format!("the admin login to {name} works, but see the warnings"));
     }
     if answer.missing.is_empty() {
         return session.out.done(&body, &format!("the admin login to {name} works, and no privilege is missing"));
@@ -152,7 +154,13 @@ async fn list(session: &Session) -> Result<(), Failure> {
     let connections: Vec<_> = answer.connections.iter().map(document).collect();
     session.out.show(&json!({ "connections": connections, "index": answer.index }), |out| {
         let row = |connection: &v1::Connection| {
-            let tls = if connection.tls_off { "off" } else { "on" };
+            let tls = if connection.tls_off {
+                "off"
+            } else if connection.verify_ca {
+                "CA only"
+            } else {
+                "on"
+            };
             let state = if connection.is_paused { "waits for a check" } else { "in use" };
             [
                 connection.name.clone(),
@@ -185,6 +193,7 @@ fn document(connection: &v1::Connection) -> Value {
         "address": connection.address,
         "database": connection.database,
         "tls_off": connection.tls_off,
+        "verify_ca": connection.verify_ca,
         "ca_pem": connection.ca_pem,
         "admin": connection.admin,
         "is_paused": connection.is_paused,

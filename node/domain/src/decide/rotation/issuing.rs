@@ -2,23 +2,26 @@
 
 use super::is_at_work_by;
 use crate::ids::EnvironmentName;
-use crate::operation::ISSUING_LEVEL;
+use crate::operation::{ISSUING_LEVEL, MAINTENANCE_LEVEL};
 use crate::rejection::Rejection;
-use crate::rotation::{Connection, Generator, Phase, Run, Schedule, Strategy, SystemKind};
+use crate::rotation::{Connection, Generator, Phase, Run, Schedule, Strategy, SystemKind, SystemTls};
 use crate::state::State;
 
 impl State {
-    /// Refuses a kind of connection that not every member can read yet.
+    /// Refuses a connection that not every member can use yet.
     ///
     /// # Errors
     /// `Conflict` while a node of an older release is a member.
-    pub fn check_connection_level(&self, kind: SystemKind) -> Result<(), Rejection> {
-        if kind.issues_keys() { self.check_feature(ISSUING_LEVEL, "a connection that issues keys") } else { Ok(()) }
+    pub fn check_connection_level(&self, connection: &Connection) -> Result<(), Rejection> {
+        if matches!(connection.tls, SystemTls::CaOnly { .. }) || !connection.servers().1.is_empty() {
+            return self.check_feature(MAINTENANCE_LEVEL, "a connection with read replicas or verify_ca");
+        }
+        if connection.kind.issues_keys() { self.check_feature(ISSUING_LEVEL, "a connection that issues keys") } else { Ok(()) }
     }
 
     /// Schedules and rotations were checked for the kind that their connection had.
     pub(super) fn check_connection_kind(&self, environment: &EnvironmentName, new: &Connection) -> Result<(), Rejection> {
-        self.check_connection_level(new.kind)?;
+        self.check_connection_level(new)?;
         let home = self.rotation.of(environment);
         // A rotation that fails may do so because the target has moved.
         let holds_keys = |run: &Run| is_at_work_by(run, &new.name) && run.phase != Phase::Waiting && run.failures == 0;

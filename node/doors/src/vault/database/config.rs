@@ -12,6 +12,7 @@ use crate::vault::shelf::names_below;
 use crate::vault::written::{Form, Setting};
 use crate::vault::{Vault, client, kv};
 use node_domain::ids::EnvironmentName;
+use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::policy::Capability;
 use node_domain::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS};
 use node_domain::rotation::SystemTls;
@@ -107,18 +108,17 @@ fn reported(vault: &Vault, environment: &str, name: &str) -> Option<Value> {
     let (view, home) = (vault.door.view(), EnvironmentName::parse(environment).ok()?);
     let found = view.state.rotation().of(&home).connections.get(name)?;
     let (kind, is_plain) = (found.kind.word(), matches!(found.tls, SystemTls::Off));
-    let address = Address { server: found.address.clone(), database: found.database.clone(), is_plain };
+    let address = Address { server: found.servers().0.to_owned(), database: found.database.clone(), is_plain };
+    let mode = if kind == "postgres" && matches!(found.tls, SystemTls::CaOnly { .. }) { "?sslmode=verify-ca" } else { "" };
     let mut reported = json!({
         "plugin_name": format!("{}-database-plugin", if kind == "postgres" { "postgresql" } else { kind }),
         "plugin_version": "",
-        "connection_url": address.show(kind),
+        "connection_url": address.show(kind) + mode,
         "root_rotation_statements": [],
         "password_policy": "",
     });
-    if let SystemTls::Verified { authorities } = &found.tls
-        && !authorities.is_empty()
-    {
-        reported["tls_ca"] = authorities.as_str().into();
+    if !found.tls.authorities().is_empty() {
+        reported["tls_ca"] = found.tls.authorities().into();
     }
     Some(reported)
 }
@@ -180,6 +180,20 @@ fn url_of(call: &Call) -> Result<Option<String>, Refusal> {
     Ok(call.text("connection_url")?.map(normalized))
 }
 
+fn primary(connection: &v1::Connection) -> &str {
+    connection.address.split(',').next().unwrap_or_default().trim()
+}
+
+/// Follows the URL's `sslmode`, and keeps the stored setting without one. Where `verify-ca` is not possible, the name is verified too.
+fn verifies_only_ca(vault: &Vault, call: &Call, connection: &v1::Connection) -> Result<bool, Refusal> {
+    let url = url_of(call)?.unwrap_or_default();
+    let mode = url.rsplit('@').next().unwrap_or_default().split(['?', '&']).find_map(|option| option.strip_prefix("sslmode="));
+    let is_wanted =
+        mode.map_or(connection.verify_ca, |mode| mode == "verify-ca") && call.nonempty_text("tls_server_name")?.is_none();
+    let is_upgraded = vault.door.view().state.members().level() >= MAINTENANCE_LEVEL;
+    Ok(is_wanted && is_upgraded && !connection.tls_off && !connection.ca_pem.is_empty())
+}
+
 /// Refuses settings that restrict which server is trusted and cannot be enforced, and warns about other unused options of the URL.
 fn check_trust(call: &Call, connection: &v1::Connection) -> Result<(), Refusal> {
     let url = url_of(call)?.unwrap_or_default();
@@ -187,7 +201,7 @@ fn check_trust(call: &Call, connection: &v1::Connection) -> Result<(), Refusal> 
     if !unused.is_empty() {
         call.warn(format!("these options of connection_url have no effect: {}", unused.join(", ")));
     }
-    let host = connection.address.rsplit_once(':').map_or("", |(host, _)| host);
+    let host = primary(connection).rsplit_once(':').map_or("", |(host, _)| host);
     if call.nonempty_text("tls_server_name")?.is_some_and(|name| !name.eq_ignore_ascii_case(host)) {
         return Err(Refusal::bad(
             "tls_server_name must be the host that is connected to: the certificate is verified for that name",
@@ -223,12 +237,17 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     let mut connection = known.unwrap_or_default();
     if let Some(url) = url_of(call)? {
         let address = Address::parse(&url, port).map_err(|why| Refusal::bad(why).recorded())?;
-        (connection.address, connection.database, connection.tls_off) = (address.server, address.database, address.is_plain);
+        // A URL cannot name replicas, so they stay for as long as their primary.
+        if primary(&connection) != address.server {
+            connection.address = address.server;
+        }
+        (connection.database, connection.tls_off) = (address.database, address.is_plain);
     } else if let Some(host) = call.text("host")? {
         connection.address = format!("{host}:{}", call.text("port")?.unwrap_or_else(|| port.to_string()));
         connection.tls_off = !call.is_on("tls")?;
     }
     connection.ca_pem = call.text("tls_ca")?.or(call.text("ca_cert")?).unwrap_or(connection.ca_pem);
+    connection.verify_ca = verifies_only_ca(vault, call, &connection)?;
     check_trust(call, &connection).map_err(Refusal::recorded)?;
     let mut kept = None;
     if let Some(password) = password {

@@ -28,6 +28,8 @@ struct Findings {
     missing: Vec<String>,
     /// Privileges for managing other users, which nothing needs yet.
     unneeded: Vec<String>,
+    /// Read replicas on which sessions cannot be ended. They do not prevent rotations.
+    replicas: Vec<String>,
 }
 
 impl Findings {
@@ -52,17 +54,19 @@ impl Findings {
         if manages_others {
             missing.append(&mut privileges);
         }
-        Ok(Findings { missing, unneeded: privileges })
+        Ok(Findings { missing, unneeded: privileges, replicas: outside.replica_problems().await? })
     }
 
     async fn of_issuer(issuer: &dyn KeyIssuer, home: &Home, name: &ConnectionName) -> Result<Findings, Fault> {
         let users = users(home, name);
         let missing = issuer.check(&users.iter().map(String::as_str).collect::<Vec<_>>()).await?;
-        Ok(Findings { missing, unneeded: Vec::new() })
+        Ok(Findings { missing, ..Findings::default() })
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.unneeded.iter().map(|privilege| format!("before rotating other users or creating leases: {privilege}")).collect()
+        let unneeded =
+            self.unneeded.iter().map(|privilege| format!("before rotating other users or creating leases: {privilege}"));
+        unneeded.chain(self.replicas.iter().cloned()).collect()
     }
 }
 
@@ -126,7 +130,7 @@ impl ConnectionsService {
             Err(rejection) => return Ok(Err(rejection)),
         };
         // An older leader could not decode the command, so it is not forwarded.
-        if let Err(rejection) = self.0.view().state.check_connection_level(connection.kind) {
+        if let Err(rejection) = self.0.view().state.check_connection_level(&connection) {
             return Ok(Err(rejection));
         }
         let mut lacking = Findings::default();
@@ -146,9 +150,9 @@ impl ConnectionsService {
     /// those rights and the commands that grant them.
     pub async fn put_lacking(&self, call: Call<v1::Connection>) -> Reply<Vec<String>> {
         let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
-        let (command, lacking) = match self.checked(&caller, &message).await? {
-            Ok((command, lacking)) => (Ok(command), lacking.missing),
-            Err(rejection) => (Err(rejection), Vec::new()),
+        let (command, Findings { missing: lacking, replicas, .. }) = match self.checked(&caller, &message).await? {
+            Ok((command, findings)) => (Ok(command), findings),
+            Err(rejection) => (Err(rejection), Findings::default()),
         };
         let before = self.0.view();
         let done = self.0.submit(&caller, &message, command).await?;
@@ -156,7 +160,7 @@ impl ConnectionsService {
         let old = before.state.rotation().of(&environment).connections.get(&new.name);
         let moved = old.and_then(|old| warnings::of_moved_connection(&done.view.state, &environment, old, &new));
         let lacking = (!lacking.is_empty()).then(|| format!("the admin user lacks privileges: {}", lacking.join("; ")));
-        Ok(lacking.into_iter().chain(moved).collect())
+        Ok(lacking.into_iter().chain(moved).chain(replicas).collect())
     }
 
     async fn known(&self, caller: &Caller, message: &v1::ConnectionRequest) -> Result<(EnvironmentName, Connection), Rejection> {
@@ -270,7 +274,12 @@ fn users_to_drop(state: &State, environment: &EnvironmentName, name: &Connection
 }
 
 fn parse(message: &v1::Connection) -> Result<(EnvironmentName, Connection), Rejection> {
-    let tls = if message.tls_off { SystemTls::Off } else { SystemTls::Verified { authorities: message.ca_pem.clone() } };
+    let tls = match (message.tls_off, message.verify_ca) {
+        (true, true) => return Err(Rejection::invalid("verify_ca needs TLS, which tls_off disables")),
+        (true, false) => SystemTls::Off,
+        (false, true) => SystemTls::CaOnly { authorities: message.ca_pem.clone() },
+        (false, false) => SystemTls::Verified { authorities: message.ca_pem.clone() },
+    };
     let connection = Connection {
         name: ConnectionName::parse(&message.name)?,
         kind: SystemKind::parse(&message.kind)?,
@@ -290,18 +299,15 @@ fn parse(message: &v1::Connection) -> Result<(EnvironmentName, Connection), Reje
 
 pub(crate) fn show(state: &State, environment: &EnvironmentName, connection: &Connection) -> v1::Connection {
     let (owner, owner_state) = state.owner_of(&ItemId::within(ItemKind::Connection, environment, &connection.name));
-    let (tls_off, ca_pem) = match &connection.tls {
-        SystemTls::Off => (true, String::new()),
-        SystemTls::Verified { authorities } => (false, authorities.clone()),
-    };
     v1::Connection {
         environment: environment.to_string(),
         name: connection.name.to_string(),
         kind: connection.kind.word().to_owned(),
         address: connection.address.clone(),
         database: connection.database.clone(),
-        tls_off,
-        ca_pem,
+        tls_off: connection.tls == SystemTls::Off,
+        verify_ca: matches!(connection.tls, SystemTls::CaOnly { .. }),
+        ca_pem: connection.tls.authorities().to_owned(),
         admin: connection.admin.as_ref().map(ToString::to_string).unwrap_or_default(),
         version: connection.version,
         updated_at_ms: connection.updated.as_ms(),

@@ -160,7 +160,7 @@ pub(super) fn of_moved_connection(
     old: &Connection,
     new: &Connection,
 ) -> Option<String> {
-    if (old.kind, &old.address) == (new.kind, &new.address) {
+    if (old.kind, old.servers().0) == (new.kind, new.servers().0) {
         return None;
     }
     let mut existing = state.areas().leases.under(environment, "", "");

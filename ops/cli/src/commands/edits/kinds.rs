@@ -136,7 +136,7 @@ pub(super) const KINDS: &[Kind] = &[
     ]]),
     kind("connection", "connection", "orders-db -e production --address db2.internal:5432", &[&[
         ("address", "address", Text), ("database", "database", Text), ("admin", "admin", Path), ("ca", "ca_pem", Pem),
-        ("no_tls", "tls_off", Switch), ("unchecked", "unchecked", Switch),
+        ("no_tls", "tls_off", Switch), ("verify_ca", "verify_ca", Switch), ("unchecked", "unchecked", Switch),
     ]]).in_environment(),
     kind("creds role", "creds-role", "reporting -e production --ttl 30m", &[&[
         ("connection", "connection", Text), ("rights_of", "rights_of", Text),

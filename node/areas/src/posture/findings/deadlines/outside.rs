@@ -40,7 +40,9 @@ fn credential(viewer: &Viewer, environment: &EnvironmentName, secret: &Secret) -
 pub(super) fn trusted_authorities(viewer: &Viewer, environment: &EnvironmentName) -> Vec<Finding> {
     let state = viewer.state();
     let connections = state.rotation().of(environment).connections.values().filter_map(|connection| match &connection.tls {
-        SystemTls::Verified { authorities } => Some(("connection", connection.name.as_str(), authorities)),
+        SystemTls::Verified { authorities } | SystemTls::CaOnly { authorities } => {
+            Some(("connection", connection.name.as_str(), authorities))
+        }
         SystemTls::Off => None,
     });
     let stores = state.areas().stores.of(environment).stores.values();

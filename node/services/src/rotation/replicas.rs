@@ -1,0 +1,55 @@
+//! Sessions on read replicas: an emergency rotation ends them, or an alert says where they may remain.
+
+use super::Rotator;
+use super::steps::{Job, PATIENCE, Trouble};
+use node_adapters::Outside;
+use node_core::engine::Engine;
+use node_domain::Command;
+use node_domain::command::Upkeep;
+use node_domain::guard::{AlertKind, GuardUpkeep, Severity};
+use node_domain::rotation::{Account, Connection, Run, Whose};
+
+/// How often a rotation is retried for a replica. Each try also ends the application's new sessions on the primary, and an open rotation
+/// delays the next one.
+const RETRIES_MAX: u32 = 2;
+
+impl Rotator {
+    pub(super) async fn end_replica_sessions(
+        &self,
+        job: &Job<'_>,
+        (run, account, connection): (&Run, &Account, &Connection),
+        outside: &dyn Outside,
+    ) -> Result<(), Trouble> {
+        let mut problems = Vec::new();
+        if !connection.servers().1.is_empty() {
+            let current = self.login(job, run, account, Whose::Current).await.ok();
+            for user in [&account.other, &account.user] {
+                if user.is_empty() {
+                    continue;
+                }
+                let ended = outside.end_replica_sessions(user, current.as_ref().filter(|login| login.user == *user));
+                match self.send(("rotation: ending sessions", job.secret.path.as_str()), ended).await {
+                    Err(Trouble::Refused(why)) => problems.push(why),
+                    done => done?,
+                }
+            }
+        }
+        if !problems.is_empty() && run.failures < RETRIES_MAX {
+            return Err(Trouble::Unsent(problems.swap_remove(0)));
+        }
+        if problems.is_empty() {
+            problems = outside.replica_problems().await.map_err(|fault| Trouble::Unsent(fault.to_string()))?;
+        }
+        let Some(problem) = problems.first() else { return Ok(()) };
+        let secret = format!("{}:{}", job.item.environment, job.secret.path);
+        let text = format!("repeat the emergency rotation of {secret} once this is fixed: {problem}");
+        if raise_alert(&self.engine, Severity::Critical, &secret, &text).await { Ok(()) } else { Err(Trouble::Deposed) }
+    }
+}
+
+/// Raises an alert about the replicas of a secret or a connection. Returns whether the cluster has decided on it.
+pub(crate) async fn raise_alert(engine: &Engine, severity: Severity, owner: &str, text: &str) -> bool {
+    let (subject, text) = (format!("replicas of {owner}"), format!("{text} (manual: operate/databases.md#read-replicas)"));
+    let alert = GuardUpkeep::Raise { kind: AlertKind::Rotation, severity, subject, text };
+    engine.submit_here("rotation", Command::Upkeep(Box::new(Upkeep::Guard(alert))), PATIENCE).await.is_ok()
+}
