@@ -103,8 +103,9 @@ impl Pipeline {
                 return Err(format!("the claim {name} of the identity token does not match pipeline {}", self.name));
             }
         }
-        let unknown = || self.provider.unknown_event_claim(claims).filter(|claim| !self.bound_claims.contains_key(*claim));
-        match Provider::pull_request_claim(claims).or_else(unknown).filter(|_| !self.allow_pull_requests) {
+        let binds = |claim: &str| self.bound_claims.contains_key(claim);
+        let doubtful = || self.provider.doubtful_event_claim(claims, binds("ref")).filter(|claim| !binds(claim));
+        match Provider::pull_request_claim(claims).or_else(doubtful).filter(|_| !self.allow_pull_requests) {
             Some(claim) => Err(format!(
                 "the claim {claim} shows that a pull request may have started this job, and pipeline {} does not allow pull requests",
                 self.name

@@ -45,10 +45,14 @@ const SHARED_CLAIMS: [&str; 16] = [
     "project_visibility",
 ];
 
-/// The values of GitHub's `event_name` that run no unreviewed code of a pull request.
-const GITHUB_EVENTS: &str = "branch_protection_rule check_run check_suite create delete deployment deployment_status discussion \
-    discussion_comment dynamic fork gollum image_version issues label merge_group milestone page_build project project_card \
-    project_column public push registry_package release repository_dispatch schedule status watch workflow_call workflow_dispatch";
+/// GitHub's events that run whichever commit an app or a workflow has named, such as the preview of a pull request.
+const GITHUB_EVENTS_OF_ANY_COMMIT: [&str; 3] = ["deployment", "deployment_status", "registry_package"];
+
+/// The values of GitHub's `event_name` that run no unreviewed code of a pull request. `check_run`, `check_suite`, `status` and `dynamic`
+/// are not among them: like `workflow_run`, they also occur for a pull request's commit.
+const GITHUB_EVENTS: &str = "branch_protection_rule create delete discussion discussion_comment fork gollum image_version issues \
+    label merge_group milestone page_build project project_card project_column public push release repository_dispatch schedule \
+    watch workflow_call workflow_dispatch";
 
 /// The same for GitLab's `pipeline_source`. `parent_pipeline` also needs a protected ref.
 const GITLAB_SOURCES: &str = "api chat container_registry_push external ondemand_dast_scan ondemand_dast_validation parent_pipeline \
@@ -126,20 +130,29 @@ impl Provider {
         if claims("pipeline_source") == ["parent_pipeline"] && claims("ref_protected") != ["true"] {
             return Some("pipeline_source");
         }
+        // GitHub's ref is empty for a commit that was named by its hash. It may be on no branch of the repository.
+        if !claims("event_name").is_empty() && claims("ref") == [""] {
+            return Some("ref");
+        }
         signs
             .into_iter()
             .find(|(claim, patterns)| claims(claim).iter().any(|value| matches(value, patterns)))
             .map(|(claim, _)| claim)
     }
 
-    /// The claim that names what started the job, if Holdfast does not know its value. A pull request may then be the cause.
-    pub(super) fn unknown_event_claim(self, claims: Claims<'_>) -> Option<&'static str> {
+    /// The claim that names what started the job, if its value does not rule out a pull request.
+    pub(super) fn doubtful_event_claim(self, claims: Claims<'_>, binds_ref: bool) -> Option<&'static str> {
         let (claim, known) = match self {
             Provider::GitHub => ("event_name", GITHUB_EVENTS),
             Provider::GitLab => ("pipeline_source", GITLAB_SOURCES),
             Provider::Buildkite | Provider::CircleCi | Provider::Other => return None,
         };
-        claims(claim).iter().any(|event| !known.split(' ').any(|name| name == event)).then_some(claim)
+        let is_trusted_ref = binds_ref || claims("ref_protected") == ["true"];
+        let is_safe = |event: &str| {
+            known.split(' ').any(|name| name == event)
+                || (self == Provider::GitHub && is_trusted_ref && GITHUB_EVENTS_OF_ANY_COMMIT.contains(&event))
+        };
+        claims(claim).iter().any(|event| !is_safe(event)).then_some(claim)
     }
 
     /// What a token says about its job.

@@ -58,6 +58,11 @@ fn a_job_that_a_pull_request_started_is_refused_unless_the_pipeline_allows_it() 
         ("event_name", "pull_request_target"),
         ("event_name", "workflow_run"),
         ("event_name", "issue_comment"),
+        ("event_name", "deployment_status"),
+        ("event_name", "check_run"),
+        ("event_name", "check_suite"),
+        ("event_name", "status"),
+        ("event_name", "dynamic"),
         ("ref", "refs/pull/7/merge"),
         ("pipeline_source", "merge_request_event"),
         ("build_branch", "eve:main"),
@@ -67,6 +72,24 @@ fn a_job_that_a_pull_request_started_is_refused_unless_the_pipeline_allows_it() 
         let claims = [("repository_id", "4711"), sign];
         assert!(admit(&shop(), &claims).unwrap_err().contains("does not allow pull requests"), "{sign:?}");
         assert!(admit(&Pipeline { allow_pull_requests: true, ..shop() }, &claims).is_ok());
+    }
+}
+
+#[test]
+fn an_event_for_any_commit_needs_a_protected_or_bound_ref() {
+    let binding = |claim: &str, pattern: &str| {
+        let mut pipeline = shop();
+        pipeline.bound_claims.insert(claim.to_owned(), vec![pattern.to_owned()]);
+        pipeline
+    };
+    for event in ["deployment", "deployment_status", "registry_package"] {
+        let pipelines = [shop(), binding("ref", "*"), binding("event_name", event)];
+        for (git_ref, protected, expected) in
+            [("", "false", [false; 3]), ("refs/heads/a", "false", [false, true, true]), ("refs/heads/a", "true", [true; 3])]
+        {
+            let claims = [("repository_id", "4711"), ("event_name", event), ("ref", git_ref), ("ref_protected", protected)];
+            assert_eq!(pipelines.each_ref().map(|pipeline| admit(pipeline, &claims).is_ok()), expected, "{claims:?}");
+        }
     }
 }
 
