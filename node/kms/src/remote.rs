@@ -11,7 +11,8 @@ use crate::{CloudAccess, KmsError};
 pub(crate) type SettingNames = &'static [(&'static str, &'static str)];
 
 /// Applied after a service's own.
-const COMMON_NAMES: SettingNames = &[("Use https, or add --allow-http", "Use https"), ("--ca-cert", "SSL_CERT_FILE")];
+const COMMON_NAMES: SettingNames =
+    &[("Use https, or add --allow-http", "Use https"), ("--ca-cert", "SSL_CERT_FILE"), (". Run `holdfast store check`", "")];
 
 /// One key at one address.
 pub(crate) struct RemoteKey {
@@ -46,7 +47,9 @@ impl RemoteKey {
             ErrorKind::Unavailable | ErrorKind::UnknownOutcome if mentions(&["(HTTP "]) => KmsError::Busy(said),
             ErrorKind::Unavailable | ErrorKind::UnknownOutcome => KmsError::Unreachable { endpoint: self.address.clone(), said },
             ErrorKind::Unauthenticated | ErrorKind::Blocked => KmsError::Login(said),
-            ErrorKind::Denied => KmsError::NotAllowed { key, action, said: "permission denied".to_owned() },
+            // Key Vault answers 403 outside a key's validity period, which no permission changes.
+            ErrorKind::Denied if mentions(&["expired key", "not yet valid"]) => KmsError::Other(said),
+            ErrorKind::Denied => KmsError::NotAllowed { key, action, said },
             ErrorKind::Misconfigured => KmsError::Settings(said),
             _ if mentions(&["key not found"]) => KmsError::UnknownKey { key, said },
             _ if matches!(action, "decrypt" | "unwrapKey") && !mentions(&["not supported"]) => KmsError::Mismatch { key },

@@ -75,8 +75,8 @@ pub struct Config {
     /// Password hashing costs. They are stored with each hash, so a change applies only to passwords that are set later.
     #[serde(default)]
     pub login: LoginConfig,
-    /// Proxy and CA settings for requests to webhooks and identity providers. They do not apply to object stores, key management services
-    /// or mail servers.
+    /// Proxy and CA settings for requests to webhooks and identity providers. Mail servers use `ca`, but no proxy. Neither applies to
+    /// object stores or key management services.
     #[serde(default, skip_serializing_if = "OutgoingConfig::is_default")]
     pub outgoing: OutgoingConfig,
     /// Snapshots for disaster recovery, saved by the leader. Use the same on all nodes.
@@ -179,7 +179,8 @@ pub struct SealConfig {
     /// The KMS key of this node's region, as `--kms` names it. The node tries it first, and tests the others only if it fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_kms_key: Option<String>,
-    /// Region of the key management service (KMS) for auto-unseal. Overrides the region in the environment and in the seal file.
+    /// Region of the key management service (KMS) for auto-unseal. Overrides the region in the environment and in the seal file, but not that
+    /// in the ARN of a single-Region key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kms_region: Option<String>,
     /// Endpoint of the key management service, if it is not the region's default.

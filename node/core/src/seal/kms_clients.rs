@@ -36,7 +36,7 @@ pub(super) fn parse(name: &str) -> Result<KmsSeal, Refused> {
 
 /// The seal with the region and endpoint that this node uses for it. Settings override the seal file: addresses differ between sites.
 ///
-/// Several keys may be in several regions. Then an ARN names its own, and an endpoint that was set for another region is not used.
+/// An ARN names its own region, and an endpoint that was set for another is not used. Only a single multi-Region key follows the settings.
 pub(super) fn locate(seal: &KmsSeal, config: &SealConfig, is_one_of_several: bool) -> KmsSeal {
     if own_replica_region(seal, config).is_some()
         && let Some(replica) = local_replica(seal, config)
@@ -45,8 +45,8 @@ pub(super) fn locate(seal: &KmsSeal, config: &SealConfig, is_one_of_several: boo
     }
     let mut kms = seal.kms.clone();
     if seal.kind == SealKind::AwsKms {
-        let of_arn =
-            region_of(&seal.kms.key_id).filter(|_| is_one_of_several || (config.kms_region.is_none() && kms.region.is_none()));
+        let is_fixed = is_one_of_several || !kms.key_id.contains(":key/mrk-");
+        let of_arn = region_of(&seal.kms.key_id).filter(|_| is_fixed || (config.kms_region.is_none() && kms.region.is_none()));
         let is_elsewhere = of_arn.zip(config.kms_region.as_deref()).is_some_and(|(own, set)| own != set);
         kms.region = of_arn.map(str::to_owned).or_else(|| config.kms_region.clone()).or(kms.region);
         kms.endpoint = config.kms_endpoint.clone().filter(|_| !is_elsewhere).or(kms.endpoint);
@@ -119,14 +119,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_of_several_aws_keys_is_used_in_the_region_of_its_arn() {
+    fn an_aws_key_is_used_in_the_region_of_its_arn() {
         let config =
             SealConfig { kms_region: Some("eu-west-1".into()), kms_endpoint: Some("private".into()), ..SealConfig::default() };
         for (name, is_one_of_several, region, endpoint) in [
             ("aws:arn:aws:kms:us-east-2:1:key/k", true, "us-east-2", None),
             ("aws:arn:aws:kms:eu-west-1:1:key/k", true, "eu-west-1", Some("private")),
             ("aws:alias/k", true, "eu-west-1", Some("private")),
-            ("aws:arn:aws:kms:us-east-2:1:key/k", false, "eu-west-1", Some("private")),
+            ("aws:arn:aws:kms:us-east-2:1:key/k", false, "us-east-2", None),
+            ("aws:arn:aws:kms:us-east-2:1:key/mrk-1", false, "eu-west-1", Some("private")),
         ] {
             let found = locate(&parse(name).unwrap(), &config, is_one_of_several).kms;
             assert_eq!((found.region.as_deref(), found.endpoint.as_deref()), (Some(region), endpoint), "{name}");
