@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A set is fetched at most so often, whatever keys are asked for: nobody makes this node ask others without end.
+/// The pause after a fetch that did not bring the key that was asked for: nobody makes this node ask others without end.
 const AGAIN: Duration = Duration::from_secs(30);
 /// The same where logins wait for it: the issuer did not answer, and there is no set to go on with.
 const AGAIN_WITHOUT: Duration = Duration::from_secs(3);
@@ -70,6 +70,8 @@ struct Kept {
     tried: Option<Instant>,
     /// Whether the last try brought nothing.
     unanswered: bool,
+    /// Whether the last try lacked the key that it was made for. Otherwise an unknown key may be new, and is fetched at once.
+    missed: bool,
 }
 
 impl Kept {
@@ -87,7 +89,7 @@ impl Kept {
         }
         let going_on = self.set_of(key, now, AGE_UNANSWERED_MAX).filter(|_| self.unanswered);
         let pause = if self.unanswered && going_on.is_none() { AGAIN_WITHOUT } else { AGAIN };
-        self.tried.filter(|tried| now.duration_since(*tried) < pause)?;
+        self.tried.filter(|tried| (self.missed || self.unanswered) && now.duration_since(*tried) < pause)?;
         if self.unanswered {
             return Some(going_on.ok_or(NotNow));
         }
@@ -137,6 +139,7 @@ impl KeySets {
             Ok(set) => kept.set = Some((Arc::new(set), now)),
             Err(cause) => tracing::warn!(host = host_of(url), cause, "the key set of an issuer could not be fetched"),
         }
+        kept.missed = kept.set_of(key, now, AGE_MAX).is_none();
         kept.settled(key, now).unwrap_or(Err(NotNow))
     }
 
@@ -348,16 +351,24 @@ mod tests {
     #[tokio::test]
     async fn the_last_set_goes_on_counting_for_an_hour_while_the_issuer_does_not_answer() {
         let (sets, start) = (KeySets::new(Outgoing::default()), Instant::now());
-        let url = issuer(&[503, 200]).await;
+        let url = issuer(&[503, 200, 200]).await;
         let fetch =
             async |key, seconds| sets.fetch_at((&url, ""), Some(key), start + Duration::from_secs(seconds)).await.map(drop);
         assert_eq!(fetch("one", 0).await, Err(NotNow), "there is none yet");
         assert_eq!(fetch("one", 2).await, Err(NotNow), "asked a moment ago");
         assert_eq!(fetch("one", 4).await, Ok(()), "whoever waits for keys does not wait long");
         assert_eq!(fetch("two", 5).await, Ok(()), "the newest there is: that it lacks the key is the token's fault");
+        assert_eq!(fetch("three", 6).await, Ok(()), "not fetched again, which would fail");
         assert_eq!(fetch("one", 700).await, Ok(()));
         assert_eq!(fetch("two", 701).await, Err(NotNow), "it may have been made since");
         assert_eq!(fetch("one", 3600).await, Ok(()));
         assert_eq!(fetch("one", 3605).await, Err(NotNow));
+    }
+
+    #[tokio::test]
+    async fn an_unknown_key_is_fetched_at_once_after_a_successful_fetch() {
+        let (sets, url, now) = (KeySets::new(Outgoing::default()), issuer(&[200, 200]).await, Instant::now());
+        let first = sets.fetch_at((&url, ""), Some("one"), now).await.unwrap();
+        assert!(!Arc::ptr_eq(&first, &sets.fetch_at((&url, ""), Some("new"), now).await.unwrap()));
     }
 }
