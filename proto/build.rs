@@ -83,6 +83,7 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.WebhookSink",
     "holdfast.v1.SmtpSink",
     "holdfast.v1.SlackSink",
+    "holdfast.v1.TeamsSink",
     "holdfast.v1.PagerDutySink",
     // Shares, passphrases, keys.
     "holdfast.v1.InitRequest",

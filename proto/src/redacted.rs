@@ -56,6 +56,7 @@ macro_rules! redacted {
 
 redacted! {
     SlackSink;
+    TeamsSink;
     PagerDutySink;
     ApplyEditRequest shows method;
     FieldUpdate shows field, action;

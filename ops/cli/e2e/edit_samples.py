@@ -87,7 +87,7 @@ SAMPLES = [
            "update x --min-length 9", "min_length", "min_length max_length classes regex json_schema reuse ttl_ms_max"),
     Sample("alert sink", "/alert-sinks/x", "/alert-sinks", {"least": "critical", "webhook": {"url": f"http://{NOWHERE}/{HIDDEN}"}},
            {"webhook": {"url": f"http://{NOWHERE}/{HIDDEN}", "secret": HIDDEN}, "kinds": ["test"]},
-           "update x --unset kind", "kinds", "webhook.secret", "smtp log slack pagerduty"),
+           "update x --unset kind", "kinds", "webhook.secret", "smtp log slack teams pagerduty"),
     Sample("audit stream", "/audit/streams/x", "/audit/streams", {"kind": "http", "address": f"https://{NOWHERE}/{HIDDEN}"},
            {"credential": HIDDEN, "ca_pem": "@ca.pem", "description": "d"}, "update x --description e", "description", "ca_pem",
            "client_certificate private_key from_seq"),

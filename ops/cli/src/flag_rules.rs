@@ -31,12 +31,13 @@ const fn needs(
 }
 
 const DEPENDENCIES: &[Dependency] = &[
-    needs("alert sink put", &["from", "to", "tls", "user"], &["smtp"], "without --smtp"),
+    needs("alert sink put", &["from", "to", "tls", "user", "oauth-token-url"], &["smtp"], "without --smtp"),
+    needs("alert sink put", &["oauth-client-id", "oauth-scope"], &["oauth-token-url"], "without --oauth-token-url"),
     needs(
         "alert sink put",
         &["secret-stdin"],
-        &["webhook", "user", "slack", "pagerduty"],
-        "without --webhook, --slack, --pagerduty, or --smtp and --user",
+        &["webhook", "user", "slack", "teams", "pagerduty"],
+        "without --webhook, --slack, --teams, --pagerduty, or --smtp and --user",
     ),
     needs("alert sink put", &["events-url"], &["pagerduty"], "without --pagerduty"),
     needs(

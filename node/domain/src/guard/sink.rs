@@ -22,6 +22,8 @@ words! {
         Slack "slack",
         /// An event for PagerDuty's Events API v2.
         PagerDuty "pagerduty",
+        /// A card for a Microsoft Teams workflow.
+        Teams "teams",
     }
 }
 

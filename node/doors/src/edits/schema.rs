@@ -69,8 +69,8 @@ impl Schema {
             K::ValueRule => Schema { body: "rule", is_safeguard: true, ..NAMED },
             K::AlertSink => Schema {
                 is_safeguard: true,
-                credentials: &["webhook.secret", "smtp.password", "slack.url", "pagerduty.routing_key"],
-                destinations: &["webhook.url", "smtp.host", "smtp.port", "pagerduty.url"],
+                credentials: &["webhook.secret", "smtp.password", "slack.url", "teams.url", "pagerduty.routing_key"],
+                destinations: &["webhook.url", "smtp.host", "smtp.port", "smtp.oauth_token_url", "pagerduty.url"],
                 ..NAMED
             },
             K::AuditStream => Schema {

@@ -232,7 +232,7 @@ pub(super) async fn whole(answer: reqwest::Response) -> Result<Vec<u8>, String> 
 }
 
 /// The body of any answer, unless it is too long.
-pub(super) async fn body(mut answer: reqwest::Response) -> Result<Vec<u8>, String> {
+pub(crate) async fn body(mut answer: reqwest::Response) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     while let Some(chunk) = answer.chunk().await.map_err(told)? {
         bytes.extend_from_slice(&chunk);

@@ -78,7 +78,7 @@ function SinkDialog() {
     <FormDialog title="New destination" submit="Add" onSubmit={submit}>
       <div class="fields">
         <Field label="Name" name="name" required />
-        <Field label="Kind" name="kind" options={["slack", "webhook"]} onChoice={setKind} />
+        <Field label="Kind" name="kind" options={["slack", "teams", "webhook"]} onChoice={setKind} />
         <Field label="From severity" name="least" options={["note", "warning", "critical"]} initial="warning" />
       </div>
       <Field label="URL" name="url" required hint="For email and PagerDuty, use holdfast alert sink put." />

@@ -115,6 +115,7 @@ impl State {
             self.check_feature(MAINTENANCE_LEVEL, "the alert kind approval")?;
         }
         match kind {
+            SinkKind::Teams => self.check_feature(MAINTENANCE_LEVEL, "a teams sink"),
             SinkKind::Slack | SinkKind::PagerDuty => self.check_feature(SINK_ROUTING_LEVEL, &format!("a {} sink", kind.word())),
             _ if !kinds.is_empty() => self.check_feature(SINK_ROUTING_LEVEL, "routing alerts by kind"),
             SinkKind::Webhook | SinkKind::Smtp | SinkKind::Log => Ok(()),

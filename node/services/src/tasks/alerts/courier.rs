@@ -1,14 +1,14 @@
 //! Hands one alert to one sink, within bounds of time and size.
 
 use super::target::{Smtp, SmtpTls, Target};
-use super::{pagerduty, slack};
+use super::{pagerduty, slack, teams};
 use crate::outgoing::{Outgoing, chain};
 use hmac::{Hmac, KeyInit, Mac};
 use jiff::Timestamp;
 use lettre::Message;
 use lettre::message::header::ContentType;
 use lettre::transport::smtp::Error as SmtpError;
-use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
+use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
 use node_core::network::machine_name;
@@ -140,11 +140,19 @@ impl Courier {
                 Target::Webhook { url, secret } => self.post(url, secret, letter).await,
                 Target::Smtp(smtp) => {
                     let private = if smtp.tls == SmtpTls::None { None } else { self.outgoing.private_cas()? };
-                    mail(smtp, &private.unwrap_or_default().0, letter, &self.accepted).await
+                    let mut smtp = smtp.clone();
+                    if let Some(oauth) = &smtp.oauth {
+                        smtp.password = oauth.token(self.http()?, &smtp.password).await.map_err(|error| error.to_string())?;
+                    }
+                    mail(&smtp, &private.unwrap_or_default().0, letter, &self.accepted).await
                 }
                 Target::Slack { url } => {
                     let message = slack::message(&letter.line, &letter.words, letter.body["url"].as_str());
                     slack::outcome(self.post_json(url, &message).await?).await
+                }
+                Target::Teams { url } => {
+                    let message = teams::message(&letter.line, &letter.words, letter.body["url"].as_str());
+                    teams::outcome(self.post_json(url, &message).await?.status())
                 }
                 Target::PagerDuty { url, routing_key } => {
                     let event = pagerduty::event(routing_key, &letter.id, &letter.body);
@@ -272,7 +280,8 @@ async fn hand_over(smtp: &Smtp, ca_pem: &[u8], message: &Message) -> Result<(), 
     }
     if !smtp.user.is_empty() {
         let credentials = Credentials::new(smtp.user.clone(), smtp.password.to_string());
-        within(MAIL_GREETING, connection.auth(DEFAULT_MECHANISMS, &credentials)).await?;
+        let mechanisms: &[Mechanism] = if smtp.oauth.is_some() { &[Mechanism::Xoauth2] } else { DEFAULT_MECHANISMS };
+        within(MAIL_GREETING, connection.auth(mechanisms, &credentials)).await?;
     }
     within(MAIL_TAKEN, connection.send(message.envelope(), &message.formatted())).await?;
     // It has the mail, whether it says goodbye or not.
@@ -329,6 +338,7 @@ mod tests {
             tls: SmtpTls::None,
             user: String::new(),
             password: String::new().into(),
+            oauth: None,
         };
         let letter = Letter {
             id: "1".into(),

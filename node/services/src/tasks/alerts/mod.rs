@@ -5,9 +5,11 @@
 
 mod courier;
 mod link;
+mod oauth;
 mod pagerduty;
 mod slack;
 pub mod target;
+mod teams;
 
 use crate::outgoing::Outgoing;
 use courier::{Courier, Letter};

@@ -1,5 +1,6 @@
 //! Where a sink is, with what it takes to reach it. It rests sealed in the state; only the node that delivers opens it.
 
+use super::oauth::OauthClient;
 use super::pagerduty;
 use node_core::engine::Sealing;
 use node_core::engine::sealing::SealingError;
@@ -23,10 +24,11 @@ pub enum Target {
     Log,
     Slack { url: Zeroizing<String> },
     PagerDuty { url: String, routing_key: Zeroizing<String> },
+    Teams { url: Zeroizing<String> },
 }
 
 /// A mail server, and whom to write to.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Smtp {
     pub host: String,
     pub port: u16,
@@ -35,6 +37,8 @@ pub struct Smtp {
     pub tls: SmtpTls,
     pub(crate) user: String,
     pub password: Zeroizing<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) oauth: Option<OauthClient>,
 }
 
 /// How the way to a mail server is protected.
@@ -48,9 +52,9 @@ pub enum SmtpTls {
 impl Target {
     /// What was asked for, checked, with its kind and what everybody may know of where it is.
     pub fn parse(to: Option<&v1::put_sink_request::To>) -> Result<(Target, SinkKind, String), Rejection> {
-        match to
-            .ok_or_else(|| Rejection::invalid("an alert sink must be a webhook, a mail server, Slack, PagerDuty or the log"))?
-        {
+        match to.ok_or_else(|| {
+            Rejection::invalid("an alert sink must be a webhook, a mail server, Slack, Teams, PagerDuty or the log")
+        })? {
             v1::put_sink_request::To::Webhook(webhook) => {
                 let place = webhook_place(&webhook.url)?;
                 let target = Target::Webhook { url: webhook.url.clone(), secret: webhook.secret.clone().into() };
@@ -67,6 +71,11 @@ impl Target {
                 let place = encrypted_place("the Slack webhook URL", url)?;
                 Ok((Target::Slack { url: url.to_owned().into() }, SinkKind::Slack, place))
             }
+            v1::put_sink_request::To::Teams(teams) => {
+                let url = teams.url.trim();
+                let place = encrypted_place("the Teams workflow URL", url)?;
+                Ok((Target::Teams { url: url.to_owned().into() }, SinkKind::Teams, place))
+            }
             v1::put_sink_request::To::Pagerduty(asked) => {
                 let url = if asked.url.is_empty() { pagerduty::EVENTS_URL } else { asked.url.trim() };
                 let place = encrypted_place("the PagerDuty URL", url)?;
@@ -81,21 +90,39 @@ impl Target {
         use v1::put_sink_request::To;
         match self {
             Target::Webhook { url, secret } => To::Webhook(v1::WebhookSink { url, secret: secret.to_string() }),
-            Target::Smtp(Smtp { host, port, from, to, tls, user, password }) => {
+            Target::Smtp(Smtp { host, port, from, to, tls, user, password, oauth }) => {
                 let tls = match tls {
                     SmtpTls::None => "none",
                     SmtpTls::StartTls => "starttls",
                     SmtpTls::Tls => "tls",
                 };
                 let (port, tls, password) = (port.into(), tls.to_owned(), password.to_string());
-                To::Smtp(v1::SmtpSink { host, port, from, to, tls, user, password })
+                let OauthClient { token_url: oauth_token_url, client_id: oauth_client_id, scope: oauth_scope } =
+                    oauth.unwrap_or_default();
+                To::Smtp(v1::SmtpSink {
+                    host,
+                    port,
+                    from,
+                    to,
+                    tls,
+                    user,
+                    password,
+                    oauth_token_url,
+                    oauth_client_id,
+                    oauth_scope,
+                })
             }
+            Target::Teams { url } => To::Teams(v1::TeamsSink { url: url.to_string() }),
             Target::Log => To::Log(v1::LogSink {}),
             Target::Slack { url } => To::Slack(v1::SlackSink { url: url.to_string() }),
             Target::PagerDuty { url, routing_key } => {
                 To::Pagerduty(v1::PagerDutySink { url, routing_key: routing_key.to_string() })
             }
         }
+    }
+
+    pub(crate) fn uses_oauth(&self) -> bool {
+        matches!(self, Target::Smtp(Smtp { oauth: Some(_), .. }))
     }
 
     pub fn seal(&self, sealing: &Sealing, name: &SinkName) -> Result<Vec<u8>, SealingError> {
@@ -170,6 +197,18 @@ impl Smtp {
         if tls == SmtpTls::None && !asked.password.is_empty() {
             return Err(wrong("cannot use a password without TLS, which would send it unencrypted".into()));
         }
+        let oauth = OauthClient {
+            token_url: asked.oauth_token_url.trim().to_owned(),
+            client_id: asked.oauth_client_id.trim().to_owned(),
+            scope: asked.oauth_scope.trim().to_owned(),
+        };
+        let oauth = (oauth != OauthClient::default()).then_some(oauth);
+        if let Some(oauth) = &oauth {
+            encrypted_place("the OAuth token URL", &oauth.token_url)?;
+            if oauth.client_id.is_empty() || asked.user.is_empty() || asked.password.is_empty() {
+                return Err(wrong("with OAuth needs a user, a client id, and the client secret as its password".into()));
+            }
+        }
         Ok(Smtp {
             host: asked.host.clone(),
             port,
@@ -178,6 +217,7 @@ impl Smtp {
             tls,
             user: asked.user.clone(),
             password: asked.password.clone().into(),
+            oauth,
         })
     }
 }
@@ -215,6 +255,7 @@ mod tests {
             tls: tls.into(),
             user: "u".into(),
             password: password.into(),
+            ..v1::SmtpSink::default()
         };
         assert!(Smtp::parse(&smtp("none", "pw")).is_err());
         assert!(Smtp::parse(&smtp("none", "")).is_ok());

@@ -23,7 +23,7 @@ A webhook gets a POST with x-holdfast-signature: v1=HMAC-SHA256(key, timestamp \
 the timestamp is in x-holdfast-timestamp. Redirects are not followed. Alerts are delivered at least once.";
 
 /// The destinations other than `--webhook`.
-const OTHERS: [&str; 4] = ["smtp", "log", "slack", "pagerduty"];
+const OTHERS: [&str; 5] = ["smtp", "log", "slack", "teams", "pagerduty"];
 
 /// Manage alert sinks, the destinations of alerts.
 #[derive(Subcommand)]
@@ -47,7 +47,7 @@ pub(crate) struct Put {
     /// Post alerts to this webhook URL.
     #[arg(long, value_name = "URL", conflicts_with_all = OTHERS, required_unless_present_any = OTHERS)]
     webhook: Option<String>,
-    /// Read the webhook signing key, the SMTP password, the Slack URL or the PagerDuty key from standard input.
+    /// Read the webhook signing key, the SMTP password or client secret, the Slack or Teams URL, or the PagerDuty key from standard input.
     #[arg(long)]
     secret_stdin: bool,
     /// Send alerts through this SMTP server.
@@ -65,12 +65,24 @@ pub(crate) struct Put {
     /// The SMTP user name.
     #[arg(long, default_value = "")]
     user: String,
+    /// Log in to the SMTP server with an OAuth token from this endpoint. The client secret is read from standard input.
+    #[arg(long, value_name = "URL", requires_all = ["oauth_client_id", "secret_stdin"])]
+    oauth_token_url: Option<String>,
+    /// The OAuth client id.
+    #[arg(long, value_name = "ID")]
+    oauth_client_id: Option<String>,
+    /// The OAuth scope (default: that of Microsoft 365).
+    #[arg(long, value_name = "SCOPE")]
+    oauth_scope: Option<String>,
     /// Write alerts to the leader's log.
     #[arg(long)]
     log: bool,
     /// Post alerts to a Slack incoming webhook, whose URL is read from standard input.
     #[arg(long, requires = "secret_stdin", conflicts_with_all = ["smtp", "log", "pagerduty"])]
     slack: bool,
+    /// Post alerts to a Microsoft Teams workflow, whose webhook URL is read from standard input.
+    #[arg(long, requires = "secret_stdin", conflicts_with_all = ["smtp", "log", "slack", "pagerduty"])]
+    teams: bool,
     /// Trigger PagerDuty incidents (Events API v2). The integration key is read from standard input.
     #[arg(long, requires = "secret_stdin", conflicts_with_all = ["smtp", "log"])]
     pagerduty: bool,
@@ -120,9 +132,13 @@ impl Put {
                     tls: self.tls,
                     user: self.user,
                     password: secret,
+                    oauth_token_url: self.oauth_token_url.unwrap_or_default(),
+                    oauth_client_id: self.oauth_client_id.unwrap_or_default(),
+                    oauth_scope: self.oauth_scope.unwrap_or_default(),
                 })
             }
             (None, None) if self.slack => v1::put_sink_request::To::Slack(v1::SlackSink { url: secret }),
+            (None, None) if self.teams => v1::put_sink_request::To::Teams(v1::TeamsSink { url: secret }),
             (None, None) if self.pagerduty => {
                 let url = self.events_url.unwrap_or_default();
                 v1::put_sink_request::To::Pagerduty(v1::PagerDutySink { routing_key: secret, url })

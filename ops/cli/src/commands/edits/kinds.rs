@@ -127,6 +127,8 @@ pub(super) const KINDS: &[Kind] = &[
     kind("alert sink", "alert-sink", "mail --add-to security@example.com", &[&[
         ("webhook", "webhook.url", Text), ("secret_stdin", "", Credential), ("smtp", "smtp", HostAndPort),
         ("from", "smtp.from", Text), ("to", "smtp.to", List), ("tls", "smtp.tls", Text), ("user", "smtp.user", Text),
+        ("oauth_token_url", "smtp.oauth_token_url", Text), ("oauth_client_id", "smtp.oauth_client_id", Text),
+        ("oauth_scope", "smtp.oauth_scope", Text),
         ("events_url", "pagerduty.url", Text), ("kinds", "kinds", List), ("least", "least", Text),
     ]]),
     kind("audit stream", "audit-stream", "siem --description 'the SIEM'", &[&[

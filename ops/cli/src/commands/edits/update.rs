@@ -209,6 +209,7 @@ impl Update {
         match given.or(stored) {
             Some("smtp") => Ok("smtp.password"),
             Some("slack") => Ok("slack.url"),
+            Some("teams") => Ok("teams.url"),
             Some("pagerduty") => Ok("pagerduty.routing_key"),
             // The server reports a sink that does not exist.
             Some("webhook") | None => Ok("webhook.secret"),
