@@ -245,5 +245,5 @@ async fn a_signed_token_logs_in_when_everything_about_it_is_right() {
         let unknown = Signer::new("three").sign(&claims(&[]));
         assert_eq!(code(b.login().jwt(login("fetched", unknown)).await), Code::Unauthenticated);
     }
-    assert_eq!(asked.load(Ordering::Relaxed), before + 1, "node 2 had not fetched before, and does not again so soon");
+    assert_eq!(asked.load(Ordering::Relaxed), before + 2, "once for the new key, and once for the unknown one");
 }

@@ -157,7 +157,7 @@ impl Connection {
     pub fn servers(&self) -> (&str, Vec<&str>) {
         match self.address.split_once(',').filter(|_| matches!(self.kind, SystemKind::Postgres | SystemKind::Mysql)) {
             Some((primary, replicas)) => (primary.trim(), replicas.split(',').map(str::trim).collect()),
-            None => (&self.address, Vec::new()),
+            None => (self.address.as_str(), Vec::new()),
         }
     }
 
