@@ -154,12 +154,16 @@ fn reference(name: &str) -> Value {
     json!({ "$ref": format!("#/components/schemas/{name}") })
 }
 
+/// Alternatives, because OpenAPI Generator does not support a list of types.
+fn string_or_object() -> Value {
+    json!([{ "type": "string" }, { "type": "object", "additionalProperties": true }])
+}
+
 fn schema(message: &MessageDescriptor) -> Value {
     match message.full_name() {
         VALUE => json!({
             "description": format!("A string, an object of fields, or {{\"{BYTES}\": …}} for binary data."),
-            "type": ["string", "object"],
-            "additionalProperties": true,
+            "oneOf": string_or_object(),
         }),
         FIELDS => json!({ "type": "object", "additionalProperties": true }),
         REFUSAL => json!({
@@ -225,7 +229,7 @@ fn one(kind: &Kind, form: Form) -> Value {
         (_, Form::Uuid) => json!({ "type": "string", "format": "uuid" }),
         (_, Form::Hex) => json!({ "type": "string", "pattern": "^([0-9a-f]{2})*$" }),
         (_, Form::Document) => json!({}),
-        (_, Form::Text) => json!({ "type": ["string", "object"], "additionalProperties": true }),
+        (_, Form::Text) => json!({ "oneOf": string_or_object() }),
         (_, Form::Base64) => json!({ "type": "string", "contentEncoding": "base64" }),
         (Kind::Message(message), _) => reference(message.name()),
         (Kind::Bool, _) => json!({ "type": "boolean" }),
@@ -262,6 +266,11 @@ fn problem() -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_schema_has_a_list_of_types() {
+        assert!(!description().to_string().contains(r#""type":["#));
+    }
 
     #[test]
     fn a_body_says_nothing_that_the_address_says_and_no_two_things_that_exclude_each_other() {
