@@ -7,6 +7,7 @@
 pub mod edits;
 mod redacted;
 mod timeline;
+pub mod tls;
 mod unary;
 mod warnings;
 

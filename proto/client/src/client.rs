@@ -13,10 +13,13 @@ use proto::Timeline;
 use tokio::time::Instant;
 use tonic::{
     Code, Request, Response, Status,
+    body::Body,
+    codegen::http,
     metadata::{Ascii, MetadataMap, MetadataValue},
     service::{Interceptor, interceptor::InterceptedService},
     transport::{Channel, Endpoint},
 };
+use tower::util::MapResponse;
 use uuid::Uuid;
 
 pub use self::edits::EditObserver;
@@ -34,7 +37,9 @@ const REQUEST_ID: &str = "x-request-id";
 const AUTHORIZATION: &str = "authorization";
 
 /// A connection to one node that carries the caller's credentials.
-pub type Service = InterceptedService<Channel, Credentials>;
+pub type Service = InterceptedService<MapResponse<Channel, ResponseFilter>, Credentials>;
+
+type ResponseFilter = fn(http::Response<Body>) -> http::Response<Body>;
 
 /// Speaks to a cluster. Cloning is cheap and shares the connections.
 #[derive(Clone)]
@@ -175,7 +180,7 @@ impl Client {
     }
 
     fn service_of(&self, channel: Channel) -> Service {
-        InterceptedService::new(channel, self.credentials.clone())
+        InterceptedService::new(MapResponse::new(channel, retry::map_gateway_error as ResponseFilter), self.credentials.clone())
     }
 
     /// Sends a message until it is answered, refused for good, or the time is up.

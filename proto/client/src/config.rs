@@ -22,7 +22,7 @@ pub(crate) const BULK_BYTES: usize = 32 << 10;
 /// Where the cluster is and who asks.
 #[derive(Clone)]
 pub struct ClientConfig {
-    /// `https://host:port` of every node; one is enough, more survive the loss of one.
+    /// `https://host:port` of every node; one is enough, more survive the loss of one. `HTTPS_PROXY` and `NO_PROXY` apply.
     pub endpoints: Vec<String>,
     /// The certificates (PEM) that the nodes' certificates must lead to. `None` uses the system's trust store, or the certificates that
     /// `SSL_CERT_FILE` and `SSL_CERT_DIR` name. These are read once per process.
@@ -132,7 +132,7 @@ pub(crate) fn chain(error: &dyn std::error::Error) -> String {
     text
 }
 
-fn is_loopback(host: &str) -> bool {
+pub(crate) fn is_loopback(host: &str) -> bool {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
     host == "localhost" || bare.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
 }

@@ -2,7 +2,6 @@
 //! for it, and only the handshake of TLS shows that nobody is there.
 
 use std::{
-    error::Error,
     io,
     sync::{
         Arc, LazyLock,
@@ -11,22 +10,27 @@ use std::{
     time::Duration,
 };
 
+use futures::{FutureExt, future::BoxFuture};
 use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
+use proto::tls::{KIT_CA_HINT, KIT_CA_NAME};
 use proto_text::pem;
 use rustls::{
     CertificateError, ClientConfig, RootCertStore,
     crypto::aws_lc_rs,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, TrustAnchor, pem::PemObject},
 };
-use tokio::net::TcpStream;
+use tokio::{net::TcpStream, time::Instant};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::{
     Status,
     transport::{Channel, Endpoint, Uri},
 };
-use tower::Service;
+use tower::{BoxError, Service};
 
-use crate::names::Names;
+use crate::{
+    names::Names,
+    proxy::{Proxy, with_fallback},
+};
 
 /// A machine that is there takes a connection in this time. The handshake may take longer: a proxy or a busy node is behind it.
 pub(crate) const REACH_MAX: Duration = Duration::from_secs(2);
@@ -83,6 +87,7 @@ impl Way {
                 Arc::new(roots)
             }
         };
+        let hint = roots.roots.iter().all(is_kit_ca).then(|| KIT_CA_HINT.to_vec());
         let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
         let config =
             config.with_safe_default_protocol_versions().map_err(|error| error.to_string())?.with_root_certificates(roots);
@@ -99,31 +104,59 @@ impl Way {
             }
         };
         config.alpn_protocols = vec![b"h2".to_vec()];
+        config.alpn_protocols.extend(hint);
         let bare = name.trim_start_matches('[').trim_end_matches(']');
         let name = ServerName::try_from(bare.to_owned()).map_err(|_| format!("{name} is not a valid host name"))?;
         Ok(Way { tls: TlsConnector::from(Arc::new(config)), name, limit, uses_system_roots: ca_pem.is_none() })
     }
 
-    async fn connect(
-        self,
-        mut http: HttpConnector<Names>,
-        to: Uri,
-    ) -> Result<TokioIo<TlsStream<TcpStream>>, Box<dyn Error + Send + Sync>> {
+    fn connector(&self) -> HttpConnector<Names> {
+        let mut http = HttpConnector::new_with_resolver(Names::new(self.limit / 10 * 9));
+        http.enforce_http(false);
+        http.set_nodelay(true);
+        http.set_connect_timeout(Some(self.limit.min(REACH_MAX)));
+        http
+    }
+
+    async fn connect(self, http: HttpConnector<Names>, proxy: Option<Proxy>, to: Uri) -> Result<Connection, BoxError> {
+        let deadline = Instant::now() + self.limit;
+        let direct = self.secure(dial(http, to.clone()).boxed(), deadline);
+        let Some(proxy) = &proxy else { return direct.await.map_err(|failed| failed.0) };
+        let proxied = self.secure(proxy.tunnel(to).boxed(), deadline);
+        let connected = with_fallback(proxied, REACH_MAX.min(self.limit / 2), direct).await;
+        connected.map_err(|(proxied, direct)| proxy.unreachable(&*proxied.0, &*direct.0))
+    }
+
+    /// Waits for the TCP connection, and makes the TLS handshake on it.
+    async fn secure(&self, tcp: BoxFuture<'_, Result<TcpStream, BoxError>>, deadline: Instant) -> Result<Connection, RouteError> {
         let connecting = async {
-            let stream = http.call(to).await?.into_inner();
-            let stream = match self.tls.connect(self.name, stream).await {
+            let stream = tcp.await.map_err(RouteError)?;
+            let stream = match self.tls.connect(self.name.clone(), stream).await {
                 Err(error) if self.uses_system_roots && is_unknown_issuer(&error) => {
-                    return Err("the server's certificate is not signed by a CA in the system's trust store".into());
+                    return Err(RouteError("the server's certificate is not signed by a CA in the system's trust store".into()));
                 }
-                connected => connected?,
+                connected => connected.map_err(|error| RouteError(error.into()))?,
             };
             if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
-                return Err("HTTP/2 was not negotiated".into());
+                return Err(RouteError("HTTP/2 was not negotiated".into()));
             }
             Ok(TokioIo::new(stream))
         };
-        tokio::time::timeout(self.limit, connecting).await.unwrap_or_else(|_| Err(too_late().into()))
+        tokio::time::timeout_at(deadline, connecting).await.unwrap_or_else(|_| Err(RouteError(too_late().into())))
     }
+}
+
+type Connection = TokioIo<TlsStream<TcpStream>>;
+
+/// Why one route to a node failed.
+struct RouteError(BoxError);
+
+async fn dial(mut http: HttpConnector<Names>, to: Uri) -> Result<TcpStream, BoxError> {
+    Ok(http.call(to).await?.into_inner())
+}
+
+fn is_kit_ca(root: &TrustAnchor<'_>) -> bool {
+    root.subject.windows(KIT_CA_NAME.len()).any(|part| part == KIT_CA_NAME.as_bytes())
 }
 
 fn is_unknown_issuer(error: &io::Error) -> bool {
@@ -147,14 +180,11 @@ impl Link {
         let Some(way) = way.cloned() else {
             return Link { channel: endpoint.connect_lazy(), contact: Contact::default() };
         };
-        let mut http = HttpConnector::new_with_resolver(Names::new(way.limit / 10 * 9));
-        http.enforce_http(false);
-        http.set_nodelay(true);
-        http.set_connect_timeout(Some(way.limit.min(REACH_MAX)));
+        let (http, proxy) = (way.connector(), Proxy::from_environment(endpoint.uri(), way.connector()));
         let is_made = Arc::<AtomicBool>::default();
         let contact = Contact(Some(is_made.clone()));
         let connect = tower::service_fn(move |to: Uri| {
-            let (connecting, is_made) = (way.clone().connect(http.clone(), to), is_made.clone());
+            let (connecting, is_made) = (way.clone().connect(http.clone(), proxy.clone(), to), is_made.clone());
             async move {
                 is_made.store(false, Ordering::SeqCst);
                 let connected = connecting.await;

@@ -30,8 +30,8 @@ pub struct ClientError {
 
 impl ClientError {
     pub(crate) fn from_status(status: &Status, request_id: Uuid, endpoint: &str, attempts: u32) -> ClientError {
-        if let Some(http) = retry::gateway_error(status) {
-            let unavailable = Status::unavailable(format!("the load balancer reaches no ready node (HTTP {http})"));
+        if retry::is_truncated(status) {
+            let unavailable = Status::unavailable("the connection broke before the response was complete");
             let error = ClientError::from_status(&unavailable, request_id, endpoint, attempts);
             return ClientError { outcome_unknown: true, ..error };
         }
@@ -40,7 +40,7 @@ impl ClientError {
         let message = cause.map_or_else(|| status.message().to_owned(), |cause| words::of(cause, endpoint));
         let code = match status.code() {
             // No node has answered: that is all that is known.
-            Code::Unknown | Code::Internal if cause.is_some() => Code::Unavailable,
+            Code::Unknown | Code::Internal | Code::Cancelled if cause.is_some() => Code::Unavailable,
             code => code,
         };
         let case = match cause {

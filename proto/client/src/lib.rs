@@ -29,6 +29,7 @@ mod connecting;
 mod error;
 mod names;
 mod node_choice;
+mod proxy;
 mod retry;
 mod service;
 mod services;

@@ -6,7 +6,7 @@
 use std::{error::Error, time::Duration};
 
 use proto_time::Backoff;
-use tonic::{Code, Status, TimeoutExpired};
+use tonic::{Code, Status, TimeoutExpired, body::Body, codegen::http, metadata::MetadataValue};
 use uuid::Uuid;
 
 /// The cluster says with this that the call may be sent again as it is.
@@ -24,15 +24,27 @@ pub(crate) fn may_help(status: &Status) -> bool {
     match status.code() {
         Code::Unavailable | Code::Unknown => !says(status, LATER),
         // A connection that breaks in the middle of a call surfaces as either, with the cause below it.
-        Code::Internal | Code::Cancelled => status.source().is_some() || gateway_error(status).is_some(),
+        Code::Internal | Code::Cancelled => status.source().is_some() || is_truncated(status),
         _ => says(status, AGAIN),
     }
 }
 
-/// The HTTP status of a load balancer's error page. gRPC defines these as unavailable, but tonic tries to decode the page.
-pub(crate) fn gateway_error(status: &Status) -> Option<&str> {
-    let (_, http) = status.message().split_once(" while receiving response with status: ")?;
-    (status.code() == Code::Internal && matches!(http.get(..3), Some("502" | "503" | "504"))).then_some(http)
+/// Turns a load balancer's error page into the status that gRPC defines for it. tonic would decode the page as a message, and would
+/// report a stream as open.
+pub(crate) fn map_gateway_error(response: http::Response<Body>) -> http::Response<Body> {
+    if !matches!(response.status().as_u16(), 502..=504) {
+        return response;
+    }
+    let mut status = Status::unavailable(format!("the load balancer reaches no ready node (HTTP {})", response.status()));
+    // The node may have failed after it received the call.
+    status.metadata_mut().insert(OUTCOME.0, MetadataValue::from_static(OUTCOME.1));
+    status.into_http()
+}
+
+/// Whether a response ended without a status, as it does when the node behind a proxy fails. tonic has no type for this.
+pub(crate) fn is_truncated(status: &Status) -> bool {
+    let texts = ["protocol error: missing grpc-status trailer", "Unexpected EOF decoding stream"];
+    matches!(status.code(), Code::Unknown | Code::Internal) && texts.iter().any(|text| status.message().starts_with(*text))
 }
 
 /// Whether the node sends its callers to another one.

@@ -2,10 +2,16 @@
 
 use std::{error::Error, time::Duration};
 
-use tonic::Status;
+use tonic::{Status, transport::Uri};
 
 pub use crate::names::{LookUp, Names};
-use crate::{retry, words};
+use crate::{proxy, retry, words};
+
+/// Whether `node` is reached through a proxy when `NO_PROXY` is `exceptions`.
+#[must_use]
+pub fn uses_proxy(node: &Uri, exceptions: &str) -> bool {
+    proxy::choose(node, "proxy.example:3128", exceptions).is_some()
+}
 
 /// Whether another node, or the same one later, may give the answer.
 #[must_use]

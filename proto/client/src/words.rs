@@ -4,8 +4,13 @@ use std::error::Error;
 
 use crate::config::chain;
 
+/// Begins the message of a failure with two causes, which are in plain words already.
+pub(crate) const THROUGH_PROXY: &str = "through the proxy in HTTPS_PROXY";
+
 /// What is said of a cause whose text holds one of these pieces, in lower case; the first that fits.
-const CAUSES: [(&[&str], &str); 16] = [
+const CAUSES: [(&[&str], &str); 18] = [
+    (&["proxy authorization required"], "it requires a valid login, as in http://USER:PASSWORD@HOST:PORT"),
+    (&["tunnel error: unsuccessful"], "it refused or failed to connect to this host and port"),
     (&["alert: certificateexpired"], "the server rejected the client certificate because it has expired"),
     (&["alert: unknownca"], "the server rejected the client certificate because it does not trust its CA"),
     (&["connection refused"], "nothing listens there: the connection was refused"),
@@ -37,6 +42,7 @@ pub fn of(cause: &dyn Error, endpoint: &str) -> String {
     let lower = theirs.to_ascii_lowercase();
     let known = CAUSES.iter().find(|(pieces, _)| pieces.iter().any(|piece| lower.contains(piece)));
     match known {
+        _ if theirs.contains(THROUGH_PROXY) => theirs,
         Some((pieces, ours)) if !endpoint.starts_with("http://") || pieces[0] == "connection refused" => (*ours).to_owned(),
         // A node that is spoken to without TLS answers with an alert, which is no HTTP, or with nothing.
         _ if endpoint.starts_with("http://") => "it does not speak plain HTTP: write https:// instead of http://".to_owned(),

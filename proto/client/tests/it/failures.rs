@@ -21,8 +21,6 @@ fn only_what_can_end_differently_is_asked_again() {
     for code in [Code::NotFound, Code::PermissionDenied, Code::Aborted, Code::Internal, Code::DeadlineExceeded] {
         assert!(!may_help(&Status::new(code, "")), "{code:?}");
     }
-    let page = |http: &str| Status::internal(format!("protocol error: … while receiving response with status: {http}"));
-    assert!(may_help(&page("503 Service Unavailable")) && !may_help(&page("200 OK")));
     let mut status = Status::aborted("the ground has moved");
     status.metadata_mut().insert("holdfast-retry", "same-request-id".parse().unwrap());
     assert!(may_help(&status));
@@ -113,4 +111,19 @@ async fn an_answer_that_comes_late_serves_the_next_attempt() {
     assert_eq!(ASKED.load(Ordering::SeqCst), 1);
     drop(connect());
     assert_eq!(ASKED.load(Ordering::SeqCst), 2, "who connects later asks again");
+}
+
+#[test]
+fn loopback_and_every_common_form_of_no_proxy_bypass_the_proxy() {
+    let uses = |host: &str, exceptions: &str| {
+        proto_client::testing::uses_proxy(&format!("https://{host}:7100").parse().unwrap(), exceptions)
+    };
+    for exceptions in ["*", "example.com", ".example.com", "*.example.com", "x, A.example.com:7100", "x a.example.com"] {
+        assert!(!uses("a.example.com", exceptions), "{exceptions}");
+    }
+    for exceptions in ["", ",", "ample.com", "a.example.com:443", "192.0.2.0/24"] {
+        assert!(uses("a.example.com", exceptions), "{exceptions}");
+    }
+    assert!(!uses("192.0.2.7", "192.0.2.0/24") && !uses("192.0.2.7", "*") && !uses("[2001:db8::1]", "[2001:db8::1]:7100"));
+    assert!(!uses("localhost", "") && !uses("127.0.0.2", "") && !uses("[::1]", ""));
 }
