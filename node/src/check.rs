@@ -6,17 +6,15 @@ mod members;
 mod owner;
 
 use node_core::ambient::{self, Ambient};
-use node_core::certificates::{Certificates, Left, Lifetimes, lacking_purpose};
+use node_core::certificates::{Certificates, Left, Lifetimes, covers, lacking_purpose};
 use node_core::config::Config;
 use node_core::network::{self, check_address};
 use node_core::seal::desk::own_seal;
 use node_core::seal::unsealing::open_by_key_file;
 use node_services::files;
 use node_services::health::{Grade, exposure, room::Room};
-use rustls::client::verify_server_name;
+use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::server::ParsedCertificate;
 use std::fmt;
 use std::path::Path;
 use storage::identity::IdentityError;
@@ -252,9 +250,14 @@ fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
         Ok(loaded) => loaded,
         Err(error) => {
             let (says, tls) = (error.to_string(), &config.tls);
-            let files = [&tls.ca, &tls.peer_certificate, &tls.peer_key, &tls.client_certificate, &tls.client_key]
-                .map(|file| file.as_path());
-            let mend = mend(&files, "copy tls/ of the node's kit here, all files together");
+            let public = tls.public_files();
+            let own = [&tls.ca, &tls.peer_certificate, &tls.peer_key, &tls.client_certificate, &tls.client_key];
+            let files: Vec<_> = own.into_iter().chain(public.iter().flatten()).map(|file| file.as_path()).collect();
+            let advice = match says.contains("tls.public_certificate") {
+                true => "install the public certificate and its own key, as unencrypted PEM with the server's certificate first",
+                false => "copy tls/ of the node's kit here, all files together",
+            };
+            let mend = mend(&files, advice);
             return vec![Finding::wrong("certificates", says, mend)];
         }
     };
@@ -283,9 +286,9 @@ fn certificate_names(config: &Config) -> Option<Finding> {
     check_address(&address).ok()?;
     let host = address.rsplit_once(':')?.0.trim_matches(['[', ']']);
     let pem = ambient::read("tls.client_certificate", &config.tls.client_certificate).ok()?;
-    let certificate = CertificateDer::from_pem_slice(&pem).ok()?;
-    let (certificate, name) = (ParsedCertificate::try_from(&certificate).ok()?, ServerName::try_from(host).ok()?);
-    verify_server_name(&certificate, &name).err()?;
+    if covers(&CertificateDer::from_pem_slice(&pem).ok()?, host) {
+        return None;
+    }
     let says = format!("clients that connect to {host} refuse the node: its certificate is for other names");
     let mend = format!("holdfastd kit --out kit --renew --id {} --name {host}, then copy the node's tls/ here", config.node.id);
     Some(Finding::warning("certificate names", says, mend))

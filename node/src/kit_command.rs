@@ -5,7 +5,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use node::boot::Ambient;
 use node::kit::{self, NodePlan};
 use node_core::certificates::{CaStep, expires};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub(crate) const KIT_EXAMPLES: &str = "Examples:
   # One server. Clients connect to `client`, and other nodes to `peer`.
@@ -35,7 +35,40 @@ pub(crate) struct Lifecycle {
     /// Replace the cluster's CA without an outage: prepare, switch, then finish. Copy each node's tls/ after every step
     #[arg(long, value_name = "STEP", value_parser = parse_step)]
     #[arg(conflicts_with_all = ["add", "around", "nodes", "seal", "port", "read_nodes", "ids", "renew", "names"])]
+    #[arg(conflicts_with_all = ["public_certificate", "public_certificate_key"])]
     pub(crate) replace_ca: Option<CaStep>,
+}
+
+// The flags for the public certificate.
+#[derive(clap::Args)]
+pub(crate) struct PublicFiles {
+    /// A certificate chain from your company's CA or a public one, for clients that connect by its names. Later nodes get it too
+    #[arg(long, value_name = "FILE", requires = "public_certificate_key")]
+    public_certificate: Option<PathBuf>,
+    /// The private key of that certificate
+    #[arg(long, value_name = "FILE", requires = "public_certificate")]
+    public_certificate_key: Option<PathBuf>,
+}
+
+impl PublicFiles {
+    /// Validates the files, runs `change` on the kit, and installs them for the nodes `ids`, or for all if there are none.
+    pub(crate) fn install_after(
+        &self,
+        out: &Path,
+        ids: &[u64],
+        change: impl FnOnce() -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let files = self.public_certificate.as_deref().zip(self.public_certificate_key.as_deref());
+        let public = files.map(|(chain, key)| kit::PublicCertificate::read(chain, key)).transpose().map_err(failed)?;
+        change()?;
+        if let Some(public) = public {
+            public.install(out, ids).map_err(failed)?;
+        }
+        for note in ids.iter().flat_map(|id| kit::certificate_notes(out, *id)) {
+            say(&format!("# {note}"));
+        }
+        Ok(())
+    }
 }
 
 fn parse_step(text: &str) -> Result<CaStep, &'static str> {

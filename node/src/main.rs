@@ -6,7 +6,7 @@ mod restore_command;
 mod unfence_command;
 
 use clap::{Parser, Subcommand};
-use kit_command::{Lifecycle, add_read_nodes, make_kit, renew_kit};
+use kit_command::{Lifecycle, PublicFiles, add_read_nodes, make_kit, renew_kit};
 use node::boot::Ambient;
 use node::check::Verdict;
 use node::config::{Config, LogConfig, LogFormat};
@@ -87,6 +87,8 @@ enum Subcommands {
         renew: bool,
         #[command(flatten)]
         lifecycle: Lifecycle,
+        #[command(flatten)]
+        public: PublicFiles,
         /// Renew the certificates of this node only (repeatable)
         #[arg(long = "id", value_name = "ID", requires = "renew", conflicts_with_all = ["add", "around", "nodes", "seal", "port"])]
         ids: Vec<u64>,
@@ -184,14 +186,20 @@ fn main() -> ExitCode {
         Subcommands::Dev(options) => dev(options),
         Subcommands::ExportBranch(export) => export.run(),
         Subcommands::Unfence(unfence) => unfence.run(),
-        Subcommands::Kit { out, renew: true, ids, names, lifecycle, .. } => renew_kit(&out, &ids, &names, lifecycle.auto_renew),
+        Subcommands::Kit { out, renew: true, ids, names, lifecycle, public, .. } => {
+            public.install_after(&out, &ids, || renew_kit(&out, &ids, &names, lifecycle.auto_renew))
+        }
         Subcommands::Kit { out, lifecycle: Lifecycle { replace_ca: Some(step), .. }, .. } => kit_command::replace_ca(&out, step),
-        Subcommands::Kit { out, read_nodes: true, names, .. } => add_read_nodes(&out, &names),
-        Subcommands::Kit { out, nodes, port, add, around, like, seal, names, .. } => {
+        Subcommands::Kit { out, read_nodes: true, names, public, .. } => {
+            public.install_after(&out, &[raft::READ_NODE_IDS.start], || add_read_nodes(&out, &names))
+        }
+        Subcommands::Kit { out, nodes, port, add, around, like, seal, names, public, .. } => {
             let nodes = if nodes.is_empty() { NodePlan::local(3, port) } else { nodes };
             let ids: Vec<u64> = nodes.iter().map(|node| node.id).collect();
-            let made = make_kit(&out, &nodes, add, around.as_deref().map(|around| (around, like.as_deref())), seal);
-            made.and_then(|()| kit::add_names(&out, &ids, &names).map_err(failed))
+            public.install_after(&out, &ids, || {
+                make_kit(&out, &nodes, add, around.as_deref().map(|around| (around, like.as_deref())), seal)?;
+                kit::add_names(&out, &ids, &names).map_err(failed)
+            })
         }
         Subcommands::Check { config, set, offline } => check(&config, &set, offline),
         Subcommands::Moved { config, nodes } => tell_moved(&config, nodes),

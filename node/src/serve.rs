@@ -105,7 +105,7 @@ pub(crate) async fn clients(
     let watching = tokio::spawn(report_health(reporter, health.clone()));
     let doorway = Arc::new(Doorway::new(files::room(connections_max)));
     let closing = tokio::spawn(doorway.clone().close(stop.clone(), DRAIN));
-    let incoming = doorway.open(listener, tls);
+    let incoming = doorway.open(listener, tls, door.http.proxy_protocol_networks());
     let proxy = ReverseProxy::new(&door.http);
     let services = TimelineHeader { inner: Doors::new(routes, plain), engine: door.engine.clone() };
     let services = LeaderHint::new(Received::new(services, Some(door)), replica);
@@ -137,7 +137,7 @@ pub(crate) async fn sealed(
     let routes = reflected(routes.add_service(health))?;
     let doorway = Arc::new(Doorway::of_strangers(files::room(SEALED_CONNECTIONS_MAX)));
     let closing = tokio::spawn(doorway.clone().close(stop.clone(), SEALED_DRAIN));
-    let incoming = doorway.open(listener, tls);
+    let incoming = doorway.open(listener, tls, public.proxy_protocol_networks());
     let services = Received::new(Doors::new(routes, plain), None);
     let proxy = ReverseProxy::new(&public);
     let services = tower::ServiceExt::map_request(services, move |request: Request<Body>| proxy.resolve(request));

@@ -14,6 +14,7 @@ mod log;
 mod names;
 mod peers;
 mod proofs;
+mod proxy_protocol;
 mod records;
 mod references;
 mod requests;
@@ -86,6 +87,7 @@ pub(crate) const ALL: &[Target] = &[
     target("ldap-names", external::ldap, external::ldap_seeds, PLAIN),
     target("aws-files", aws_files::run, aws_files::seeds, PLAIN),
     target("forwarded-for", forwarded_for::run, forwarded_for::seeds, PLAIN),
+    target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, PLAIN),
     target("rest", rest::run, rest::seeds, BOUNDED),
     target("vault-patterns", vault_texts::patterns, vault_texts::pattern_seeds, PLAIN),
     target("vault-settings", vault_texts::settings, vault_texts::setting_seeds, PLAIN),

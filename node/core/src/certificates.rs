@@ -5,12 +5,18 @@
 
 mod alarms;
 mod clients;
+mod member;
+mod public;
 pub(crate) mod renewal;
+mod resolver;
 pub(crate) mod successors;
 mod verified;
 
 pub use alarms::{Left, REVOCATIONS, expires, outdated};
+pub use member::member_tls;
+pub use public::PublicCertificate;
 pub use renewal::{CaStep, Renewal};
+pub use resolver::covers;
 pub use verified::lacking_purpose;
 
 use crate::ambient::{self, BootError, failed};
@@ -21,6 +27,7 @@ use clients::Clients;
 use parking_lot::Mutex;
 use proto_text::pem;
 use raft::transport::grpc::{PeerCredentials, PeerTls};
+use resolver::{Resolver, certified_key};
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
@@ -91,6 +98,7 @@ struct Read {
     peer: PeerCredentials,
     client_certificate: Vec<u8>,
     client_key: Zeroizing<Vec<u8>>,
+    public: Option<PublicCertificate>,
     clients: Option<Clients>,
 }
 
@@ -221,6 +229,7 @@ impl Read {
             peer,
             client_certificate: ambient::read("tls.client_certificate", &files.client_certificate)?,
             client_key: Zeroizing::new(ambient::read("tls.client_key", &files.client_key)?),
+            public: files.public_files().map(|[chain, key]| PublicCertificate::read_unchecked(&chain, &key)).transpose()?,
             clients: Clients::read(files)?,
         })
     }
@@ -236,7 +245,9 @@ impl Read {
         let authorities = self.clients.as_ref().map_or(&[][..], |clients| &clients.authorities);
         let revoked = self.clients.as_ref().and_then(|clients| clients.revoked.as_deref()).unwrap_or_default();
         let mut hasher = blake3::Hasher::new();
-        for part in [ca_pem, cert_pem, key_pem, &self.client_certificate, &*self.client_key, authorities, revoked] {
+        let parts: [&[u8]; 7] = [ca_pem, cert_pem, key_pem, &self.client_certificate, &self.client_key, authorities, revoked];
+        let public = self.public.iter().flat_map(|public| [public.chain.as_slice(), public.key.as_slice()]);
+        for part in parts.into_iter().chain(public) {
             hasher.update(&(part.len() as u64).to_le_bytes()).update(part);
         }
         hasher.finalize()
@@ -249,7 +260,8 @@ impl Read {
             (renewal::CLIENT, "tls.client_certificate", &self.client_certificate),
             (renewal::CA, "tls.ca", &self.peer.ca_pem),
         ];
-        files.into_iter().map(|(name, key, pem)| Ok((name, first_end(key, pem)?))).collect()
+        let public = self.public.as_ref().map(|own| (renewal::PUBLIC, public::CERTIFICATE_SETTING, &own.chain));
+        files.into_iter().chain(public).map(|(name, key, pem)| Ok((name, first_end(key, pem)?))).collect()
     }
 
     /// Keeps the certificates to serve on `day`, and describes them.
@@ -272,10 +284,13 @@ impl Read {
             None => builder.with_no_client_auth(),
             Some(verifier) => builder.with_client_cert_verifier(verifier.clone()),
         };
-        let chain = certificates("tls.client_certificate", &self.client_certificate)?;
-        let key = private_key("tls.client_key", &self.client_key)?;
-        let config = builder.with_single_cert(chain, key);
-        let mut config = config.map_err(failed("settings tls.client_certificate and tls.client_key do not fit together"))?;
+        let PeerCredentials { cert_pem, key_pem, .. } = &self.peer;
+        let (certificate, key) = (self.client_certificate.as_slice(), self.client_key.as_slice());
+        let mut config = builder.with_cert_resolver(Arc::new(Resolver {
+            client: certified_key(("tls.client_certificate", certificate), ("tls.client_key", key))?,
+            public: self.public.as_ref().map(PublicCertificate::certified_key).transpose()?,
+            peer: certified_key(("tls.peer_certificate", cert_pem.as_slice()), ("tls.peer_key", key_pem.as_slice()))?,
+        }));
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         let authorities = self.clients.as_ref().map(|clients| certificates("tls.client_ca", &clients.authorities)).transpose()?;
         Ok(Shown { config: Arc::new(config), clients, authorities: authorities.unwrap_or_default() })

@@ -9,12 +9,15 @@ mod ca;
 mod issuing;
 mod node_config;
 mod plan;
+mod public_certificate;
 mod read_nodes;
 
+pub use crate::certificates::PublicCertificate;
 pub use around::create_around;
 pub use ca::replace_ca;
 pub use issuing::{Renewed, add_names, renew, renew_for};
 pub use plan::NodePlan;
+pub use public_certificate::certificate_notes;
 pub use read_nodes::add_read_nodes;
 
 use crate::bootstrap::{self, Bootstrap};
@@ -151,8 +154,12 @@ pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     let (issuer, ca_pem) = issuer_of(directory)?;
     let sealed = newest_seal(directory)?;
     let own = settings(node);
-    let own = adding::settings_there(directory).map_or(own.clone(), |other| adding::alike(own, other));
+    let model = adding::settings_there(directory);
+    let own = model.clone().map_or(own.clone(), |other| adding::alike(own, other));
     lay_out_with(directory, node, &issuer, &ca_pem, &own)?;
+    if let Some(model) = &model {
+        public_certificate::carry_over(directory, model, &node_directory(directory, node.id))?;
+    }
     let client = directory.join("client.toml");
     adding::add_address(&client, node).map_err(|cause| KitError::File { doing: "write", path: client, cause })?;
     // Without a key file here the node comes by the cluster's seal file from another node: holdfast operator adopt.

@@ -9,11 +9,13 @@ pub mod calls;
 mod messages;
 mod pieces;
 mod plain;
+pub mod proxy_protocol;
 pub mod reverse_proxy;
 
 use crate::files::Room;
 use crate::seated::Seated;
 use futures::{Stream, stream};
+use ipnet::IpNet;
 use node_core::certificates::ClientTls;
 use node_core::network::{Network, network};
 use node_core::strangers::known_networks::KnownNetworks;
@@ -110,12 +112,18 @@ impl Doorway {
         Doorway { handshakes: None, ..Doorway::new(room) }
     }
 
-    /// The connections that a listener accepts, each after its handshake.
-    pub fn open(self: Arc<Self>, listener: TcpListener, tls: Arc<ClientTls>) -> impl Stream<Item = io::Result<Connection>> {
+    /// The connections that a listener accepts, each after its handshake. Those from `balancers` may begin with a PROXY protocol header.
+    pub fn open(
+        self: Arc<Self>,
+        listener: TcpListener,
+        tls: Arc<ClientTls>,
+        balancers: Vec<IpNet>,
+    ) -> impl Stream<Item = io::Result<Connection>> {
         let mut idle_look = tokio::time::interval(IDLE_LOOK);
         idle_look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (doorway, arriving, resume) = (self, JoinSet::new(), Instant::now());
-        let arrivals = Arrivals { doorway, listener, tls, arriving, idle_look, resume, accepted: 0 };
+        let arrivals =
+            Arrivals { doorway, listener, tls, balancers, proxied: JoinSet::new(), arriving, idle_look, resume, accepted: 0 };
         stream::unfold(arrivals, |mut arrivals| async move {
             let connection = arrivals.next().await;
             Some((Ok(connection), arrivals))
@@ -153,6 +161,23 @@ impl Doorway {
     fn thread_for(&self, network: Network) -> Option<&'static Handle> {
         // Only strangers come to the port of a sealed node, and one of them may unseal it. There are no callers to make way for.
         if self.handshakes.is_none() || self.known.take(network) { None } else { threads::handle() }
+    }
+
+    /// Learns the client's address from a load balancer. Only this wait counts against the balancer's own limits.
+    async fn read_proxy_header(self: Arc<Self>, mut stream: TcpStream, balancer: SocketAddr) -> Option<(TcpStream, SocketAddr)> {
+        let waiting = self.waiting.enter(Some(network(balancer.ip())));
+        let read = tokio::select! {
+            read = tokio::time::timeout(HANDSHAKE, proxy_protocol::client_address(&mut stream, balancer)) => read,
+            () = waiting.is_over() => return None,
+        };
+        match read.unwrap_or_else(|late| Err(late.into())) {
+            Ok(client) => Some((stream, client)),
+            Err(error) => {
+                metrics::counter!("holdfast_handshakes_failed_total").increment(1);
+                tracing::debug!(%balancer, %error, "the PROXY protocol header of a load balancer could not be read");
+                None
+            }
+        }
     }
 
     /// Lets a connection in, and shakes hands; `None` where it is sent away.
@@ -230,6 +255,9 @@ struct Arrivals {
     doorway: Arc<Doorway>,
     listener: TcpListener,
     tls: Arc<ClientTls>,
+    balancers: Vec<IpNet>,
+    /// Connections from `balancers` whose client is not known yet.
+    proxied: JoinSet<Option<(TcpStream, SocketAddr)>>,
     /// Connections on their way in, each on a task of its own: none holds up another.
     arriving: JoinSet<Option<Connection>>,
     idle_look: Interval,
@@ -248,7 +276,15 @@ impl Arrivals {
                     Ok(None) => {}
                     Err(error) => tracing::error!(%error, "a client's TLS handshake could not be run"),
                 },
+                Some(read) = self.proxied.join_next() => match read {
+                    Ok(Some((stream, client))) => self.let_in(stream, client).await,
+                    Ok(None) => {}
+                    Err(error) => tracing::error!(%error, "the task that reads a PROXY protocol header failed"),
+                },
                 accepted = accept(&self.listener, self.resume) => match accepted {
+                    Ok((stream, from)) if self.balancers.iter().any(|listed| listed.contains(&from.ip().to_canonical())) => {
+                        self.proxied.spawn(self.doorway.clone().read_proxy_header(stream, from));
+                    }
                     Ok((stream, from)) => self.let_in(stream, from).await,
                     Err(error) => {
                         tracing::warn!(%error, "could not accept a connection of a client");

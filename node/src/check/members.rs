@@ -3,14 +3,13 @@
 use super::Finding;
 use hyper_util::rt::TokioIo;
 use jiff::fmt::rfc2822;
-use node_core::ambient::{self, Ambient};
+use node_core::ambient::Ambient;
+use node_core::certificates::member_tls;
 use node_core::clock::agreed::TOLERANCE;
 use node_core::config::Config;
 use node_core::repair::address_book;
 use raft::transport::grpc::connect_tcp;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::pki_types::ServerName;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,7 +70,7 @@ fn clock(id: u64, there_s: u64, here_s: u64) -> Finding {
 async fn time_at(config: &Config, address: &str) -> Result<u64, Box<dyn Error + Send + Sync>> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']).to_owned();
     let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
-    let (tls, address) = (connector(config)?, address.to_owned());
+    let (tls, address) = (TlsConnector::from(Arc::new(member_tls(&config.tls.ca, b"h2")?)), address.to_owned());
     let connect = tower::service_fn(move |_: Uri| {
         let (tls, name, address) = (tls.clone(), name.clone(), address.clone());
         async move { tls.connect(name, connect_tcp(&address).await?).await.map(TokioIo::new) }
@@ -91,17 +90,6 @@ fn is_not_valid_yet(error: &(dyn Error + 'static)) -> bool {
         let tls = error.downcast_ref::<std::io::Error>().and_then(|error| error.get_ref()?.downcast_ref::<rustls::Error>());
         matches!(tls, Some(rustls::Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. })))
     })
-}
-
-fn connector(config: &Config) -> Result<TlsConnector, String> {
-    let pem = ambient::read("tls.ca", &config.tls.ca).map_err(|error| error.to_string())?;
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&pem).filter_map(Result::ok));
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let mut tls = builder.map_err(|error| error.to_string())?.with_root_certificates(roots).with_no_client_auth();
-    tls.alpn_protocols = vec![b"h2".to_vec()];
-    Ok(TlsConnector::from(Arc::new(tls)))
 }
 
 #[cfg(test)]

@@ -1,12 +1,13 @@
 //! The REST calls with which a read node changes its membership. Only the leader accepts them.
 
+use node_core::certificates::member_tls;
 use node_core::config::Config;
 use node_services::outgoing::Outgoing;
 use raft::Member;
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
@@ -104,15 +105,12 @@ impl ClusterApi {
 
     /// Reads the files each time, so that they can be replaced. A new connection also lets a load balancer choose another node.
     fn connect(&self, address: &str) -> Result<Connection, String> {
-        let read = |setting: &str, file: &Path| {
-            let text = std::fs::read_to_string(file).map(Zeroizing::new);
-            text.map_err(|error| format!("setting {setting}: read {}: {error}", file.display()))
-        };
-        let authorities = reqwest::Certificate::from_pem_bundle(read("tls.ca", &self.ca_file)?.as_bytes());
-        let authorities = authorities.map_err(|error| format!("setting tls.ca: {error}"))?;
+        let tls = member_tls(&self.ca_file, b"http/1.1").map_err(|error| error.to_string())?;
         let http = Outgoing::default()
-            .client(|http| http.tls_certs_only(authorities).connect_timeout(CONNECT_TIMEOUT).timeout(TIMEOUT))?;
-        let token = Zeroizing::new(read("scaling.token_file", &self.token_file)?.trim().to_owned());
+            .client(|http| http.tls_backend_preconfigured(tls).connect_timeout(CONNECT_TIMEOUT).timeout(TIMEOUT))?;
+        let text = std::fs::read_to_string(&self.token_file).map(Zeroizing::new);
+        let text = text.map_err(|error| format!("setting scaling.token_file: read {}: {error}", self.token_file.display()))?;
+        let token = Zeroizing::new(text.trim().to_owned());
         Ok(Connection { http, address: address.to_owned(), token })
     }
 }

@@ -23,13 +23,15 @@ pub(crate) const SETTINGS: &str = "holdfast.toml";
 pub(crate) const SEAL: &str = "seal.json";
 /// What a node without keys asks for before it takes them. Releases that write tickets of version 1 do not know it.
 pub(crate) const SETUP_CODE: &str = "data/setup-code";
+/// Releases that write tickets of versions 1 and 2 do not know it.
+pub(crate) const PUBLIC_CERTIFICATE: &str = "tls/public-certificate.pem";
 /// Directories below the node's own.
 pub(crate) const DIRECTORIES: [&str; 2] = ["tls", "data"];
 
 /// A file that `holdfastd kit --add` makes: its name, its mode, and whether there is no node without it.
 type Place = (&'static str, u32, bool);
 
-const PLACES: [Place; 10] = [
+const PLACES: [Place; 12] = [
     (SETTINGS, 0o644, true),
     (SEAL, 0o600, false),
     ("seal.key", 0o600, false),
@@ -38,6 +40,8 @@ const PLACES: [Place; 10] = [
     ("tls/peer.key", 0o600, true),
     ("tls/client.pem", 0o644, true),
     ("tls/client.key", 0o600, true),
+    (PUBLIC_CERTIFICATE, 0o600, false),
+    ("tls/public-certificate.key", 0o600, false),
     ("data/identity.json", 0o600, false),
     (SETUP_CODE, 0o600, false),
 ];

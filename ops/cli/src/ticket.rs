@@ -1,7 +1,7 @@
 //! The ticket of a new node: where its cluster is, whom to trust, and what opens its files, as one line of text.
 //!
 //! `hfj1.` and the base64url of a small JSON document, without padding. `hfj2.` is the same for a node that brings a setup code: programs
-//! that know no such file refuse the ticket before it is used up.
+//! that know no such file refuse the ticket before it is used up. `hfj3.` is for a node with a public certificate.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
@@ -9,6 +9,7 @@ use zeroize::Zeroizing;
 
 const PREFIX: &str = "hfj1.";
 const PREFIX_WITH_SETUP_CODE: &str = "hfj2.";
+const PREFIX_WITH_PUBLIC_CERTIFICATE: &str = "hfj3.";
 
 /// What a new node is given. Not printable: whoever has it gets the node's files.
 #[derive(Serialize, Deserialize)]
@@ -26,13 +27,20 @@ pub(crate) struct Ticket {
     /// Whether the node's files hold a setup code. For the version of the text; not read back.
     #[serde(skip)]
     pub(crate) has_setup_code: bool,
+    /// The same for a public certificate.
+    #[serde(skip)]
+    pub(crate) has_public_certificate: bool,
 }
 
 impl Ticket {
     /// The line of text.
     pub(crate) fn text(&self) -> Zeroizing<String> {
         let json = Zeroizing::new(serde_json::to_vec(self).expect("texts always serialize"));
-        let prefix = if self.has_setup_code { PREFIX_WITH_SETUP_CODE } else { PREFIX };
+        let prefix = match (self.has_public_certificate, self.has_setup_code) {
+            (true, _) => PREFIX_WITH_PUBLIC_CERTIFICATE,
+            (false, true) => PREFIX_WITH_SETUP_CODE,
+            (false, false) => PREFIX,
+        };
         Zeroizing::new(format!("{prefix}{}", Zeroizing::new(URL_SAFE_NO_PAD.encode(&*json)).as_str()))
     }
 
@@ -40,7 +48,8 @@ impl Ticket {
     /// When the text is no ticket. It is not quoted.
     pub(crate) fn parse(text: &str) -> Result<Ticket, String> {
         let text = text.trim();
-        let Some(encoded) = text.strip_prefix(PREFIX).or_else(|| text.strip_prefix(PREFIX_WITH_SETUP_CODE)) else {
+        let prefixes = [PREFIX, PREFIX_WITH_SETUP_CODE, PREFIX_WITH_PUBLIC_CERTIFICATE];
+        let Some(encoded) = prefixes.into_iter().find_map(|prefix| text.strip_prefix(prefix)) else {
             return Err(match text {
                 text if text.starts_with("hfw_") => "it is a wrapping token: `holdfast unwrap` opens it".into(),
                 text if text.starts_with("hfj") => "it is from another version: use the `holdfast` that created it".into(),
@@ -68,6 +77,7 @@ mod tests {
             authority: "-----BEGIN CERTIFICATE-----\n".into(),
             token: Zeroizing::new("hfw_topsecret".into()),
             has_setup_code: false,
+            has_public_certificate: false,
         }
     }
 
@@ -93,7 +103,7 @@ mod tests {
     #[test]
     fn what_is_no_ticket_is_named_and_not_quoted() {
         assert!(refused("hfw_topsecret").contains("holdfast unwrap"));
-        assert!(refused("hfj3.topsecret").contains("another version"));
+        assert!(refused("hfj9.topsecret").contains("another version"));
         assert_eq!(refused("topsecret"), "it does not begin with hfj1.");
         assert_eq!(refused("hfj1.top secret"), "it is damaged or cut off");
         let text = ticket("https://a:1").text();

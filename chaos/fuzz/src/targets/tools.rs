@@ -117,6 +117,7 @@ pub(super) fn tickets() -> Vec<Vec<u8>> {
         authority: "-----BEGIN CERTIFICATE-----".to_owned(),
         token: "hfw_0123".to_owned().into(),
         has_setup_code: false,
+        has_public_certificate: false,
     };
     [None, Some("holdfast")].map(|name| ticket(name).text().as_bytes().to_vec()).into()
 }

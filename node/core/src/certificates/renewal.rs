@@ -1,14 +1,14 @@
 //! Who renews each certificate of a node, and how far a replacement of the CA has come.
 
 use super::{Left, certificates, expires};
+use proto::tls::KIT_CA_NAME;
 use rustls::pki_types::CertificateDer;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 
-/// The common name of every CA that a kit generates begins with this.
-pub(crate) const KIT_CA_NAME: &str = "holdfast cluster authority";
 pub(super) const PEER: &str = "certificate-peer";
 pub(super) const CLIENT: &str = "certificate-client";
+pub(super) const PUBLIC: &str = "certificate-public";
 pub(super) const CA: &str = "certificate-authority";
 
 /// A step of the replacement of the cluster's CA.

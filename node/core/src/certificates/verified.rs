@@ -76,7 +76,7 @@ fn names_its_authority(certificate: &CertificateDer<'_>, authorities: &[u8]) -> 
     Ok(certificates("tls.ca", authorities)?.iter().any(is_key_of))
 }
 
-fn verifier(authorities: &[u8]) -> Result<Arc<WebPkiServerVerifier>, BootError> {
+pub(super) fn verifier(authorities: &[u8]) -> Result<Arc<WebPkiServerVerifier>, BootError> {
     let provider = Arc::new(aws_lc_rs::default_provider());
     WebPkiServerVerifier::builder_with_provider(roots("tls.ca", authorities)?, provider).build().map_err(failed("setting tls.ca"))
 }

@@ -15,6 +15,9 @@ pub struct HttpConfig {
     pub public_url: Option<String>,
     /// Addresses or networks of the reverse proxies whose `X-Forwarded-For` header is trusted. In a flag or variable, separate them with commas.
     pub trusted_proxies: Vec<String>,
+    /// Addresses or networks of the TCP load balancers whose PROXY protocol header (version 1 or 2) is trusted on the client port.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub proxy_protocol_from: Vec<String>,
 }
 
 impl HttpConfig {
@@ -43,12 +46,19 @@ impl HttpConfig {
         self.trusted_proxies.iter().filter_map(|text| network(text)).collect()
     }
 
+    /// The networks of `proxy_protocol_from`.
+    #[must_use]
+    pub fn proxy_protocol_networks(&self) -> Vec<IpNet> {
+        self.proxy_protocol_from.iter().filter_map(|text| network(text)).collect()
+    }
+
     pub(super) fn is_default(&self) -> bool {
         *self == HttpConfig::default()
     }
 
     pub(super) fn check(&self) -> Result<(), ConfigError> {
-        for text in &self.trusted_proxies {
+        let proxies = self.trusted_proxies.iter().map(|text| ("http.trusted_proxies", text));
+        for (key, text) in proxies.chain(self.proxy_protocol_from.iter().map(|text| ("http.proxy_protocol_from", text))) {
             let cause = match network(text) {
                 None => format!("{text:?} is not an IP address or a network such as 10.0.0.0/24"),
                 Some(all) if all.prefix_len() == 0 => {
@@ -56,7 +66,7 @@ impl HttpConfig {
                 }
                 Some(_) => continue,
             };
-            return Err(ConfigError::Value { key: "http.trusted_proxies", cause });
+            return Err(ConfigError::Value { key, cause });
         }
         self.check_url().map_err(|cause| ConfigError::Value { key: "http.public_url", cause: cause.into() })
     }

@@ -106,7 +106,7 @@ impl Config {
         for path in [&mut tls.client_ca, &mut tls.client_crl, &mut outgoing.ca, &mut journal.stream_directory]
             .into_iter()
             .chain(credentials)
-            .chain([&mut checkpoints.witnesses])
+            .chain([&mut checkpoints.witnesses, &mut tls.public_certificate, &mut tls.public_certificate_key])
         {
             *path = path.take().filter(|path| !path.as_os_str().is_empty());
         }
@@ -131,6 +131,8 @@ impl Config {
             *to = found_from(settings, Path::new(&*to)).to_string_lossy().into_owned();
         }
         let optional = [
+            &mut self.tls.public_certificate,
+            &mut self.tls.public_certificate_key,
             &mut self.tls.client_ca,
             &mut self.tls.client_crl,
             &mut self.outgoing.ca,
@@ -188,6 +190,9 @@ impl Config {
         self.storage.check()?;
         if self.tls.client_crl.is_some() && self.tls.client_ca.is_none() {
             return wrong("tls.client_crl", "a revocation list needs tls.client_ca: set that too");
+        }
+        if self.tls.public_certificate.is_some() != self.tls.public_certificate_key.is_some() {
+            return wrong("tls.public_certificate", "set it together with tls.public_certificate_key");
         }
         let has_service = |key: &str| storage_crypto::SealKind::SERVICES.iter().any(|(_, prefix)| key.starts_with(*prefix));
         if !self.seal.own_kms_key.as_deref().is_none_or(has_service) {

@@ -155,10 +155,17 @@ pub struct TlsConfig {
     pub peer_certificate: PathBuf,
     /// Private key of that certificate.
     pub peer_key: PathBuf,
-    /// Server certificate that the node presents to clients.
+    /// Server certificate that the node presents to clients, unless the public certificate applies.
     pub client_certificate: PathBuf,
     /// Private key of that certificate.
     pub client_key: PathBuf,
+    /// Certificate chain from your company's CA or a public one, presented to clients that connect by one of its names. Without this
+    /// setting, `public-certificate.pem` and `public-certificate.key` beside `peer_certificate` are used if they exist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_certificate: Option<PathBuf>,
+    /// Private key of that certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_certificate_key: Option<PathBuf>,
     /// CA that signs client certificates. When it is set, clients can log in with a certificate (mTLS).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_ca: Option<PathBuf>,
@@ -166,6 +173,23 @@ pub struct TlsConfig {
     /// it changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_crl: Option<PathBuf>,
+}
+
+impl TlsConfig {
+    /// The default file names of the public certificate and its key.
+    pub(crate) const PUBLIC_FILES: [&'static str; 2] = ["public-certificate.pem", "public-certificate.key"];
+
+    /// The public certificate and its key, if the node has one now.
+    #[must_use]
+    pub fn public_files(&self) -> Option<[PathBuf; 2]> {
+        let default = Self::PUBLIC_FILES.map(|name| self.peer_certificate.with_file_name(name));
+        self.public_settings().or_else(|| default.iter().any(|file| file.symlink_metadata().is_ok()).then_some(default))
+    }
+
+    pub(crate) fn public_settings(&self) -> Option<[PathBuf; 2]> {
+        let certificate = self.public_certificate.clone().filter(|path| !path.as_os_str().is_empty())?;
+        Some([certificate, self.public_certificate_key.clone()?])
+    }
 }
 
 /// What unseals the root key.

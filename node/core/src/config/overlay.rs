@@ -103,6 +103,8 @@ fn every_key() -> Table {
             peer_key: text().into(),
             client_certificate: text().into(),
             client_key: text().into(),
+            public_certificate: Some(text().into()),
+            public_certificate_key: Some(text().into()),
             client_ca: Some(text().into()),
             client_crl: Some(text().into()),
         },
@@ -140,7 +142,7 @@ fn every_key() -> Table {
         scrub: ScrubConfig::default(),
         vault: VaultConfig::default(),
         ui: UiConfig::default(),
-        http: HttpConfig { public_url: Some(text()), trusted_proxies: Vec::new() },
+        http: HttpConfig { public_url: Some(text()), ..HttpConfig::default() },
         telemetry: TelemetryConfig { otlp: Some(text()) },
     };
     let mut keys = Table::try_from(&config).expect("settings are plain tables, texts and numbers");
@@ -151,6 +153,9 @@ fn every_key() -> Table {
         ("ui", Table::try_from(UiConfig::default())),
     ] {
         keys.insert(name.to_owned(), Value::Table(section.expect("settings are plain tables, texts and numbers")));
+    }
+    if let Some(Value::Table(http)) = keys.get_mut("http") {
+        http.insert("proxy_protocol_from".to_owned(), Value::Array(Vec::new()));
     }
     keys
 }

@@ -4,6 +4,7 @@ use super::adding::{alike, all_settings};
 use super::ca::NEXT;
 use super::issuing::{days_to_cover, issuer_of, names_in, renew_for};
 use super::node_config::settings;
+use super::public_certificate::carry_over;
 use super::{
     Keys, KitError, NodePlan, check, client_settings, lay_out, lay_out_with, make_directory, node_directory, read, seal_node,
     write_authority, write_private, write_public,
@@ -86,6 +87,7 @@ fn lay_out_like(directory: &Path, nodes: &[NodePlan], earlier: &Path) -> Result<
         // Clients may use a load balancer's name, or that of the old machine.
         let names = names_in(&node_directory(earlier, model.node.id).join("tls/client.pem"))?;
         renew_for(directory, &[node.id], &names, Some(is_automatic))?;
+        carry_over(earlier, model, &node_directory(directory, node.id))?;
     }
     Ok(())
 }

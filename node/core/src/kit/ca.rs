@@ -8,8 +8,9 @@
 
 use super::issuing::{authority_named, nodes_of, renew, replace};
 use super::{KitError, node_directory, read};
-use crate::certificates::renewal::{KIT_CA_NAME, kit_issuer};
+use crate::certificates::renewal::kit_issuer;
 use crate::certificates::{CaStep, today};
+use proto::tls::KIT_CA_NAME;
 use rcgen::KeyPair;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;

@@ -1,10 +1,12 @@
 //! The certificates of a kit: who signs them, for how long, and new ones in place of old ones.
 
 use super::ca::{self, Bundle};
+use super::public_certificate::file_covers;
 use super::{KitError, node_directory, read, write};
-use crate::certificates::renewal::{KIT_CA_NAME, kit_issuer};
+use crate::certificates::renewal::kit_issuer;
 use crate::certificates::successors::{INTERVAL_DAYS, RENEW_AT_DAYS, SEPARATOR};
 use jiff::{Timestamp, ToSpan, Unit, Zoned, tz::TimeZone};
+use proto::tls::KIT_CA_NAME;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use rustls::pki_types::CertificateDer;
 use std::path::{Path, PathBuf};
@@ -80,7 +82,7 @@ pub fn renew_for(directory: &Path, ids: &[u64], further: &[String], automatic: O
         let foreign: Vec<PathBuf> =
             ["peer.pem", "client.pem"].iter().map(|name| tls.join(name)).filter(|path| is_foreign(path, &own)).collect();
         let client = tls.join("client.pem");
-        if !further.is_empty() && foreign.contains(&client) {
+        if foreign.contains(&client) && !further.iter().all(|name| file_covers(&client, name)) {
             return Err(KitError::Plan(format!("{} is from another CA: have that CA add the names", client.display())));
         }
         let mut names = names_in(&client)?;
@@ -109,7 +111,7 @@ pub(super) fn days_to_cover(directory: &Path, automatic: Option<bool>) -> Result
 }
 
 /// Whether the certificate in a file is neither from `own` nor from another CA that a kit generated.
-fn is_foreign(path: &Path, own: &CertificateDer<'_>) -> bool {
+pub(super) fn is_foreign(path: &Path, own: &CertificateDer<'_>) -> bool {
     let Some(leaf) = Bundle::read(path).ok().and_then(|file| file.certificates().into_iter().next()) else { return false };
     let (Ok((_, parsed)), Ok((_, own))) = (parse_x509_certificate(&leaf), parse_x509_certificate(own)) else { return false };
     kit_issuer(&leaf).is_none() && parsed.issuer().as_raw() != own.subject().as_raw()

@@ -19,6 +19,8 @@ pub(super) fn settings(node: &NodePlan) -> Config {
             peer_key: "tls/peer.key".into(),
             client_certificate: "tls/client.pem".into(),
             client_key: "tls/client.key".into(),
+            public_certificate: None,
+            public_certificate_key: None,
             client_ca: None,
             client_crl: None,
         },

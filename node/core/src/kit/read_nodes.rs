@@ -1,6 +1,7 @@
 //! The directory that all read nodes share: settings, certificates and the seal, but no identity and no CA key.
 
 use super::issuing::{add_names, issuer_of};
+use super::public_certificate::carry_over;
 use super::{KitError, NodePlan, adding, lay_out_with, newest_seal, node_directory, read, settings, write_private};
 use crate::config::{AdvertiseConfig, Config, ListenConfig, NodeConfig, ScalingConfig};
 use std::path::{Path, PathBuf};
@@ -32,6 +33,7 @@ pub fn add_read_nodes(directory: &Path, names: &[String]) -> Result<PathBuf, Kit
     lay_out_with(directory, &plan, &issuer, &ca_pem, &config)?;
     add_names(directory, &[plan.id], names)?;
     let home = node_directory(directory, plan.id);
+    carry_over(directory, first, &home)?;
     if let Some(sealed) = newest_seal(directory)? {
         for name in ["seal.json", "seal.key"] {
             write_private(&home.join(name), &Zeroizing::new(read(sealed.join(name))?))?;

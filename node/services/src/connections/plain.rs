@@ -23,7 +23,8 @@ pub(super) async fn turn_away(stream: &mut TcpStream) -> io::Result<()> {
         static TOLD: Once = Once::new();
         TOLD.call_once(|| {
             tracing::warn!(
-                "a load balancer sends the PROXY protocol to this port, which accepts only TLS: disable it on the load balancer"
+                from = stream.peer_addr().map(|peer| peer.ip().to_canonical().to_string()).unwrap_or_default(),
+                "a PROXY protocol header was refused: if this address is your load balancer, add it to http.proxy_protocol_from"
             )
         });
         return Err(io::Error::other("it sends the PROXY protocol"));

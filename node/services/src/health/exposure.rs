@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 /// What only the node's own user should reach.
 pub fn private_paths(config: &Config) -> Vec<PathBuf> {
     let (seal, tls) = (&config.seal, &config.tls);
-    [&config.node.data, &seal.file, &seal.key_file, &tls.peer_key, &tls.client_key].map(Clone::clone).into()
+    let paths = [&config.node.data, &seal.file, &seal.key_file, &tls.peer_key, &tls.client_key];
+    paths.into_iter().cloned().chain(tls.public_files().map(|[_, key]| key)).collect()
 }
 
 /// Whether every user of this machine may read a file, or enter a directory. What members of its group may is the operator's choice.

@@ -18,7 +18,7 @@ use crate::{
     commands::{token::new_private_file, unwrap},
     documents::{toml, typed},
     exit::{Doing, Exit, Failure},
-    node_files::{NodeFiles, SETTINGS, SETUP_CODE},
+    node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS, SETUP_CODE},
     output::{Format, time},
     settings::Session,
     ticket::Ticket,
@@ -83,6 +83,7 @@ impl Invite {
             authority,
             token: Zeroizing::new(wrapped.token.clone()),
             has_setup_code: files.file(SETUP_CODE).is_some(),
+            has_public_certificate: files.file(PUBLIC_CERTIFICATE).is_some(),
         };
         let text = ticket.text();
         if let Some((file, path)) = out.as_mut().zip(self.out.as_deref()) {

@@ -1,0 +1,43 @@
+//! The public certificate: one from a CA that clients already trust, which a node presents beside the cluster's own.
+
+use super::resolver::{alternative_names, certified_key};
+use crate::ambient::{self, BootError, failed};
+use rustls::sign::CertifiedKey;
+use std::path::Path;
+use std::sync::Arc;
+use zeroize::Zeroizing;
+
+pub(super) const CERTIFICATE_SETTING: &str = "tls.public_certificate";
+const KEY_SETTING: &str = "tls.public_certificate_key";
+
+/// A certificate chain and its private key, as PEM. Not printable.
+pub struct PublicCertificate {
+    pub(crate) chain: Vec<u8>,
+    pub(crate) key: Zeroizing<Vec<u8>>,
+}
+
+impl PublicCertificate {
+    /// Reads and validates both files.
+    ///
+    /// # Errors
+    /// When a file cannot be read, the key is not the certificate's, or the certificate names no host.
+    pub fn read(certificate: &Path, key: &Path) -> Result<PublicCertificate, BootError> {
+        let public = PublicCertificate::read_unchecked(certificate, key)?;
+        public.certified_key()?;
+        Ok(public)
+    }
+
+    pub(super) fn read_unchecked(certificate: &Path, key: &Path) -> Result<PublicCertificate, BootError> {
+        let chain = ambient::read(CERTIFICATE_SETTING, certificate)?;
+        Ok(PublicCertificate { chain, key: Zeroizing::new(ambient::read(KEY_SETTING, key)?) })
+    }
+
+    pub(super) fn certified_key(&self) -> Result<Arc<CertifiedKey>, BootError> {
+        let pair = certified_key((CERTIFICATE_SETTING, self.chain.as_slice()), (KEY_SETTING, self.key.as_slice()))?;
+        if alternative_names(&pair.cert[0]).is_empty() {
+            let why = "the certificate has no subject alternative name, so it is valid for no host";
+            return Err(failed(format!("setting {CERTIFICATE_SETTING}"))(why));
+        }
+        Ok(pair)
+    }
+}
