@@ -86,13 +86,36 @@ class Exposures(Case):
         self.sh("holdfast offboard build --revoke --sign-off secrets --reason 'the vendor revoked it' --yes")
         self.assertNotIn("vendor", self.listed())
 
+    def read_with_other_names(self):
+        self.sh("""set -e
+            holdfast policy put delegate --allow '*:*:read,tokens'
+            for name in archived later recent; do holdfast put by/$name --generate 32; done
+            holdfast token create cleo --policy delegate --out cleo.token
+            holdfast token create script --policy delegate --token-file cleo.token --out script.token
+            holdfast token create nested --policy delegate --token-file script.token --out nested.token
+            holdfast get by/archived --token-file nested.token
+            holdfast token revoke --self --yes --token-file nested.token
+        """)
+
+    def check_tokens_with_other_names(self):
+        self.sh("""set -e
+            holdfast get by/later --token-file script.token
+            holdfast token create laptop --orphan --policy delegate --token-file cleo.token --out laptop.token
+            holdfast get by/recent --token-file laptop.token
+        """)
+        before = self.listed().keys()
+        self.assertFalse(self.json("holdfast offboard cleo --revoke --yes")["complete"])
+        self.assertEqual(self.listed().keys() - before, {"by/archived", "by/later", "by/recent"})
+
     def test_no_archived_file_is_needed(self):
         self.prepare()
+        self.read_with_other_names()
         self.archive()
         min(self.cluster.backups.glob("journal/*.segment")).unlink()
         self.assertEqual(self.listed(), {"leaked": "critical"})
         self.check_offboarding()
         self.check_emergency()
+        self.check_tokens_with_other_names()
 
     def test_a_restore_brings_back_the_exposure_with_the_value(self):
         lost = self.cluster

@@ -145,6 +145,17 @@ pub async fn known_to(engine: &Engine, principal: &PrincipalName, since: Stamp) 
     Ok(counted(engine, wanted, (since, None), of).await?.into_keys().flatten().collect())
 }
 
+/// The names of the tokens that a principal has created since then.
+///
+/// # Errors
+/// When that cannot be said here.
+pub async fn token_names(engine: &Engine, creator: &PrincipalName, since: Stamp) -> Result<Vec<PrincipalName>, Unanswered> {
+    let (actor, operation) = (Some(creator.to_string()), Some(Operation::TokenCreate as u16));
+    let wanted = Wanted { actor, operation, outcome: Some(Outcome::Done), ..Wanted::default() };
+    let names = counted(engine, wanted, (since, None), |deed| PrincipalName::parse(deed.subject).ok()).await?;
+    Ok(names.into_keys().flatten().collect())
+}
+
 /// Checks that this node has every record that is not archived.
 ///
 /// # Errors

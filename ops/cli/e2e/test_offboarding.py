@@ -105,7 +105,6 @@ class Offboarding(CommandCase):
         done = self.fails(9, "cannot list what", "holdfast --token-file desk offboard $APP --revoke --yes -o json")
         self.assertEqual(json.loads(done.stdout)["omitted"], 1)
         self.assertNotIn("app/key", done.stdout + done.stderr)
-        self.assertIn("child tokens with another name", self.attempt("holdfast offboard $APP").stderr)
         self.fails(5, "", "holdfast --token-file leaver get app/key")
 
     def test_a_login_that_cannot_be_blocked_is_a_failure(self):

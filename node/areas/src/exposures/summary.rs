@@ -1,4 +1,4 @@
-//! Copies into the state what must outlast audit records: who knows a value and, from before the upgrade, leaks and copies.
+//! Copies into the state what must outlast audit records: who knows a value, the names of their tokens and, from before the upgrade, leaks and copies.
 //!
 //! Nodes keep a record on their disks until it is summarized. So the archive is read only for what an earlier release put there.
 
@@ -96,7 +96,7 @@ async fn on_disk(services: &ServiceContext, records: Range<u64>, upgraded: Revis
     offloaded(move || {
         let (mut facts, earlier) = (BTreeSet::new(), records.start..records.end.min(upgraded.0));
         index.count_within(&successful(None), records, |deed, _| {
-            facts.extend(fact(deed.operation, deed.actor, deed.secret, deed.version));
+            facts.extend(fact(deed.operation, (deed.actor, deed.subject), deed.secret, deed.version));
         })?;
         if !earlier.is_empty() {
             let mut search = Search::any_of(index, COPYING.map(|operation| successful(Some(operation))).to_vec(), earlier, true);
@@ -125,13 +125,19 @@ fn successful(operation: Option<Operation>) -> Wanted {
 fn fact_of_leaf(state: &State, leaf: &[u8]) -> Option<Fact> {
     let leaf = Leaf::decode(leaf).ok()?;
     if !COPYING.iter().any(|operation| *operation as u16 == leaf.operation) {
-        return fact(leaf.operation, leaf.actor, leaf.secret, leaf.version);
+        return fact(leaf.operation, (leaf.actor, leaf.subject), leaf.secret, leaf.version);
     }
     let event: Event = codec::decode(Kind::Event, leaf.detail).ok()?;
     state.copy_in(&event).map(|(from, to)| Fact::Copied { from, to })
 }
 
-fn fact(operation: u16, actor: &str, secret: u64, number: u64) -> Option<Fact> {
+fn fact(operation: u16, (actor, subject): (&str, &str), secret: u64, number: u64) -> Option<Fact> {
+    if operation == Operation::TokenCreate as u16 && actor != subject {
+        return Some(Fact::TokenCreated {
+            creator: PrincipalName::parse(actor).ok()?,
+            name: PrincipalName::parse(subject).ok()?,
+        });
+    }
     let version = (secret > 0).then_some(VersionId { secret: SecretId(secret), number })?;
     if operation == Operation::ScanLeak as u16 {
         return Some(Fact::Leaked(version));

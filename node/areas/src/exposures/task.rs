@@ -6,7 +6,7 @@ use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::exposures::{BATCH_SIZE, ExposureCause, ExposuresUpkeep, HOLDERS_MAX};
-use node_domain::ids::Stamp;
+use node_domain::ids::{PrincipalName, Revision, Stamp};
 use node_domain::operation::MAINTENANCE_LEVEL;
 use node_services::api::audit::offloaded;
 use node_services::api::known_values;
@@ -65,18 +65,25 @@ pub(super) async fn submit(services: &ServiceContext, step: ExposuresUpkeep) -> 
     periodic::submit(&services.engine, "exposures", AreaUpkeep::Exposures(step)).await.map_err(Refused::unavailable)
 }
 
+/// One search that fails does not hold back the others.
 async fn search_leavers(services: &ServiceContext) -> Reply<()> {
     let pending: Vec<_> = services.view().state.areas().exposures.pending().map(|(name, left)| (name.clone(), left)).collect();
+    let mut outcome = Ok(());
     for (leaver, left) in pending {
-        let mut known = known_values::of(services, &leaver, Stamp(0)).await?;
-        unrestored::add_reads(services, &leaver, &mut known).await;
-        let mut rest = known_values::to_record(&services.view().state, &known, &ExposureCause::Leaver(leaver.clone()));
-        let mut is_last = false;
-        while !is_last {
-            let versions = rest.split_off(rest.len().saturating_sub(BATCH_SIZE));
-            is_last = rest.is_empty();
-            submit(services, ExposuresUpkeep::Found { leaver: leaver.clone(), left, versions, is_last }).await?;
-        }
+        outcome = outcome.and(search_leaver(services, leaver, left).await);
+    }
+    outcome
+}
+
+async fn search_leaver(services: &ServiceContext, leaver: PrincipalName, left: Revision) -> Reply<()> {
+    let mut known = known_values::of(services, &leaver, Stamp(0)).await?;
+    unrestored::add_reads(services, &known_values::names_of(services, &leaver, Stamp(0)).await?, &mut known).await;
+    let mut rest = known_values::to_record(&services.view().state, &known, &ExposureCause::Leaver(leaver.clone()));
+    let mut is_last = false;
+    while !is_last {
+        let versions = rest.split_off(rest.len().saturating_sub(BATCH_SIZE));
+        is_last = rest.is_empty();
+        submit(services, ExposuresUpkeep::Found { leaver: leaver.clone(), left, versions, is_last }).await?;
     }
     Ok(())
 }

@@ -7,26 +7,28 @@ use node_domain::ids::{EnvironmentName, PrincipalName, SecretId};
 use node_services::api::known_values::KnownValues;
 use node_services::request::ServiceContext;
 use proto_record::leaf::{Leaf, Outcome};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A backup location that is down must not hold back the leaver's other exposures.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Adds what the audit backup shows. It may lack the last records, so answers state the restore as a gap in any case.
-pub(super) async fn add_reads(services: &ServiceContext, leaver: &PrincipalName, known: &mut KnownValues) {
+pub(super) async fn add_reads(services: &ServiceContext, names: &BTreeSet<PrincipalName>, known: &mut KnownValues) {
     if services.view().state.recovery().timelines().is_empty() {
         return;
     }
-    match tokio::time::timeout(TIMEOUT, search(services, leaver, known)).await {
+    match tokio::time::timeout(TIMEOUT, search(services, names, known)).await {
         Ok(Ok(()) | Err(Unreached::NoBackup)) => {}
         Ok(Err(why)) => tracing::warn!(%why, "unrestored audit records could not be searched for a leaver's reads"),
         Err(_) => tracing::warn!("the search of unrestored audit records for a leaver's reads timed out"),
     }
 }
 
-async fn search(services: &ServiceContext, leaver: &PrincipalName, known: &mut KnownValues) -> Result<(), Unreached> {
-    let (view, actor) = (services.view(), leaver.to_string());
-    let mut search = UnrestoredSearch::new(services.archive.clone(), Box::new(move |leaf| leaf.actor == actor), false).await?;
+async fn search(services: &ServiceContext, names: &BTreeSet<PrincipalName>, known: &mut KnownValues) -> Result<(), Unreached> {
+    let (view, actors) = (services.view(), names.iter().map(ToString::to_string).collect::<BTreeSet<_>>());
+    let mut search =
+        UnrestoredSearch::new(services.archive.clone(), Box::new(move |leaf| actors.contains(leaf.actor)), false).await?;
     while let Some(found) = search.next(BATCH_SIZE).await? {
         known.extend(found.iter().filter_map(|(_, leaf)| read_value(&view.state, leaf)).map(|value| (value, Access::Read)));
     }

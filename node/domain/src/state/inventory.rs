@@ -109,7 +109,7 @@ impl State {
         let tokens =
             self.token_holders(person).into_iter().flat_map(|name| self.tokens_named(name)).map(|token| token.accessor).collect();
         let names = self.names_below(tokens).into_iter().filter(|name| !person.principals.contains(name));
-        let detail = "they have child tokens in this name: offboard it too, for what these read and set up";
+        let detail = "they have child tokens in this name: offboard it too, for what these set up";
         names.map(|name| item(ItemKind::ChildName, &name, &name, detail)).collect()
     }
 

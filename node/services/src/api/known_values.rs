@@ -10,27 +10,50 @@ use node_domain::areas::exposures::{Access, ExposureCause, ValueId, VersionId};
 use node_domain::ids::{PrincipalName, Stamp};
 use node_domain::operation::MAINTENANCE_LEVEL;
 use proto::v1;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Values, each with how it became known.
 pub type KnownValues = BTreeMap<ValueId, Access>;
 
-/// What a principal has come to know since then. The summary has no times, so a period that reaches into the archive includes all of it.
+/// What a principal has come to know since then, under any of [its names](names_of). The summary has no times,
+/// so a period that reaches into the archive includes all of it.
 ///
 /// # Errors
 /// When this node's audit log cannot answer.
 pub async fn of(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<KnownValues> {
-    let on_disk = journal_index::known_to(&services.engine, principal, journal_index::countable(&services.engine, since)).await;
-    let on_disk = on_disk.map_err(|why| Refused::unavailable(why.to_string()))?;
+    let (names, mut on_disk) = (names_of(services, principal, since).await?, Vec::new());
+    for name in &names {
+        let known = journal_index::known_to(&services.engine, name, journal_index::countable(&services.engine, since)).await;
+        on_disk.extend(known.map_err(|why| Refused::unavailable(why.to_string()))?);
+    }
     // After the search, so that the summary covers records which left the disk meanwhile.
     let (is_archived, view) = (journal_index::countable(&services.engine, since) > since, services.view());
-    let mut all = if is_archived { view.state.areas().exposures.held_by(principal) } else { Vec::new() };
+    let mut all = if is_archived { view.state.areas().exposures.held_by(&names) } else { Vec::new() };
     for (version, access) in on_disk {
         all.extend(view.state.values_of(version).into_iter().map(|value| (value, access)));
     }
     all.sort_unstable();
     all.dedup_by_key(|(value, _)| *value);
     Ok(all.into_iter().collect())
+}
+
+/// A principal's own name, those of the tokens that it has created since then, those of their tokens, and so on. Nothing tells whether
+/// the creator or a service has used such a token.
+///
+/// # Errors
+/// When this node's audit log cannot answer.
+pub async fn names_of(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<BTreeSet<PrincipalName>> {
+    let (mut names, mut creators) = (BTreeSet::from([principal.clone()]), vec![principal.clone()]);
+    while let Some(creator) = creators.pop() {
+        let found =
+            journal_index::token_names(&services.engine, &creator, journal_index::countable(&services.engine, since)).await;
+        let mut found = found.map_err(|why| Refused::unavailable(why.to_string()))?;
+        if journal_index::countable(&services.engine, since) > since {
+            found.extend(services.view().state.areas().exposures.token_names.of(&creator));
+        }
+        creators.extend(found.into_iter().filter(|name| names.insert(name.clone())));
+    }
+    Ok(names)
 }
 
 /// What [`of`] covers for these logins.
@@ -42,6 +65,15 @@ pub async fn covered(services: &ServiceContext, logins: &Logins, from_ms: u64) -
     let is_summarized = view.state.members().level() >= MAINTENANCE_LEVEL && !view.state.areas().exposures.has_backlog();
     let mut covered = coverage::of_period(services, from_ms, 0, if is_summarized { Reach::Archive } else { Reach::Disk }).await?;
     people::duplicate_gaps(&view.state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
+    let token_names = &view.state.areas().exposures.token_names;
+    if let Some(login) = logins.iter().find(|login| token_names.is_incomplete(login)) {
+        let text = format!(
+            "there were too many names of tokens to remember; `holdfast audit query --actor {} --operation token.create` lists \
+             those to offboard too",
+            proto_text::shell_word(login.as_str())
+        );
+        coverage::add_gap(&mut covered, v1::CoverageGap { kind: "archived".to_owned(), text, ..Default::default() });
+    }
     Ok(covered)
 }
 

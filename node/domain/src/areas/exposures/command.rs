@@ -65,6 +65,7 @@ pub enum Fact {
     Copied { from: VersionId, to: VersionId },
     Leaked(VersionId),
     Known(VersionId, PrincipalName, Access),
+    TokenCreated { creator: PrincipalName, name: PrincipalName },
 }
 
 /// One thing that happened. New kinds are added at the end.

@@ -7,10 +7,12 @@
 
 mod command;
 mod state;
+mod token_names;
 mod value;
 
 pub use command::{ExposuresCommand, ExposuresEvent, ExposuresUpkeep, Fact};
 pub use state::{Departure, Exposures, ExposuresRow, Progress};
+pub use token_names::{TokenName, TokenNames};
 pub use value::{Access, Exposure, ExposureCause, Holder, Lineage, SignOff, ValueId, VersionId};
 
 /// The most exposures. Beyond it, those of leavers wait. Leaks and break-glass reads, which the stored versions bound, are still recorded.

@@ -2,7 +2,7 @@
 
 use super::{
     Access, Exposure, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, HOLDERS_MAX, Holder, Lineage, SignOff,
-    ValueId, VersionId,
+    TokenName, TokenNames, ValueId, VersionId,
 };
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, Stamp};
@@ -29,6 +29,8 @@ pub struct Exposures {
     accounts: OrdSet<(PrincipalName, PrincipalName)>,
     unread: OrdSet<Revision>,
     progress: Progress,
+    /// What a token reads is known to its creator, whatever name it has.
+    pub token_names: TokenNames,
 }
 
 /// A leaver whose exposures are not all recorded yet.
@@ -63,6 +65,7 @@ pub enum ExposuresRow {
     /// The last record of an archived segment that could not be read.
     Unread(Revision),
     Progress(Progress),
+    TokenName(TokenName),
 }
 
 impl Exposures {
@@ -100,9 +103,10 @@ impl Exposures {
         self.departures.iter().filter(|(_, left)| !left.is_searched).map(|(name, left)| (name, left.record))
     }
 
-    /// What this principal knows according to the summarized records. It looks at all holders.
-    pub fn held_by(&self, principal: &PrincipalName) -> Vec<(ValueId, Access)> {
-        let wanted = [Holder::Named(principal.clone()), Holder::group_of(principal)];
+    /// What these principals know according to the summarized records. It looks at all holders.
+    pub fn held_by(&self, principals: &BTreeSet<PrincipalName>) -> Vec<(ValueId, Access)> {
+        let wanted: BTreeSet<_> =
+            principals.iter().flat_map(|name| [Holder::Named(name.clone()), Holder::group_of(name)]).collect();
         let theirs = self.holders.iter().filter(|((_, holder), _)| wanted.contains(holder));
         theirs.map(|((value, _), access)| (*value, *access)).collect()
     }
@@ -265,9 +269,11 @@ impl Exposures {
         mark(&mut self.unread, through, is_unread, ExposuresRow::Unread, digest);
         self.set_progress(Progress { through: through.max(self.progress.through), ..self.progress }, digest);
         if !self.has_backlog() {
-            let searched = self.departures.iter().filter(|(_, left)| left.is_searched).map(|(name, _)| name.clone());
-            for name in searched.collect::<Vec<_>>() {
-                self.set_departure(&name, None, digest);
+            let searched = self.departures.iter().filter(|(_, left)| left.is_searched).map(|(name, left)| (name.clone(), *left));
+            for (name, left) in searched.collect::<Vec<_>>() {
+                // The first search could not follow their tokens into the archive.
+                let has_tokens = !self.token_names.of(&name).is_empty();
+                self.set_departure(&name, has_tokens.then_some(Departure { is_searched: false, ..left }), digest);
             }
         }
     }
@@ -311,6 +317,7 @@ impl Area for Exposures {
             .chain(self.accounts.iter().cloned().map(R::Account))
             .chain(self.unread().map(R::Unread))
             .chain(self.progress_row())
+            .chain(self.token_names.0.iter().cloned().map(R::TokenName))
     }
 
     fn take(&mut self, row: ExposuresRow) {
@@ -323,6 +330,7 @@ impl Area for Exposures {
             ExposuresRow::Account(key) => self.accounts.extend([key]),
             ExposuresRow::Unread(last) => self.unread.extend([last]),
             ExposuresRow::Progress(progress) => self.progress = progress,
+            ExposuresRow::TokenName(row) => self.token_names.0.extend([row]),
         }
     }
 

@@ -92,7 +92,7 @@ impl State {
             }
             Fact::Leaked(version) => self.expose(*version, &ExposureCause::Leak, Access::Read, false, at),
             Fact::Known(version, name, access) => {
-                let is_person = !name.as_str().contains('/') || self.areas.people.profile(name).is_some();
+                let is_person = self.is_likely_person(name);
                 for value in self.values_of(*version) {
                     self.areas.exposures.add_holder(value, name, is_person, *access, &mut self.digest);
                 }
@@ -101,7 +101,15 @@ impl State {
                     self.expose(*version, &ExposureCause::Leaver(name.clone()), *access, false, at);
                 }
             }
+            Fact::TokenCreated { creator, name } => {
+                let is_person = self.is_likely_person(creator);
+                self.areas.exposures.token_names.add(creator, is_person, name, &mut self.digest);
+            }
         }
+    }
+
+    fn is_likely_person(&self, name: &PrincipalName) -> bool {
+        !name.as_str().contains('/') || self.areas.people.profile(name).is_some()
     }
 
     /// Links a new version to the earlier ones with the same value, and to its source.

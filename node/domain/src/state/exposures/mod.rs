@@ -136,6 +136,7 @@ impl State {
             Fact::Known(version, name, access) => {
                 self.values_of(*version).iter().any(|value| !known.is_held(*value, name, *access))
             }
+            Fact::TokenCreated { creator, name } => !known.token_names.contains(creator, name),
         }
     }
 

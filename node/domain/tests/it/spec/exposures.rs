@@ -145,6 +145,34 @@ fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_t
 }
 
 #[test]
+fn a_leaver_is_searched_again_when_the_archive_shows_a_token_with_another_name() {
+    let mut world = given([added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))]);
+    world = world.and(done(disable("ana"))).and(upgraded());
+    let left = world.state.areas().exposures.pending().next().unwrap().1;
+    let searched = || ExposuresUpkeep::Found { leaver: principal("ana"), left, versions: Vec::new(), is_last: true };
+    let facts = vec![exposures::Fact::TokenCreated { creator: principal("ana"), name: principal("script") }];
+    let noted = ExposuresUpkeep::Note { facts, archived: Some(Revision(1)) };
+    for step in [searched(), noted, ExposuresUpkeep::Advance { through: left, is_unread: false }, searched()] {
+        assert!(world.state.exposure_gap().is_some());
+        world = world.when("root", upkeep(step)).then_is_done();
+    }
+    assert_eq!(world.state.exposure_gap(), None);
+}
+
+#[test]
+fn a_program_with_a_token_name_for_each_job_leaves_room_for_people() {
+    let created = |creator, name: &str| exposures::Fact::TokenCreated { creator: principal(creator), name: principal(name) };
+    let jobs = (0..=exposures::HOLDERS_MAX / 8).map(|job| created("machine/ci", &format!("job-{job}")));
+    let facts: Vec<_> = jobs.chain([created("ana", "script")]).collect();
+    let mut world = given([upgraded()]).uncompared();
+    let batches = facts.chunks(exposures::BATCH_SIZE);
+    world.establish_all(batches.map(|batch| upkeep(ExposuresUpkeep::Note { facts: batch.to_vec(), archived: None })));
+    let names = &world.state.areas().exposures.token_names;
+    assert_eq!(names.of(&principal("ana")), [principal("script")]);
+    assert_eq!(["machine/ci", "ana"].map(|name| names.is_incomplete(&principal(name))), [true, false]);
+}
+
+#[test]
 fn many_readers_become_a_group_and_rows_go_with_their_value() {
     let world = given([added("a", 1), done(leak("a"))]);
     let version = first_version(&world, "a");
@@ -153,7 +181,7 @@ fn many_readers_become_a_group_and_rows_go_with_their_value() {
     let world = world.when("root", upkeep(ExposuresUpkeep::Note { facts, archived: None })).when("root", prune()).then_is_done();
     let known = &world.state.areas().exposures;
     assert_eq!(known.value_rows(), 130);
-    assert_eq!(["jwt/ci/499", "jwt/people/1", "ana"].map(|name| known.held_by(&principal(name)).len()), [1, 0, 0]);
+    assert_eq!(["jwt/ci/499", "jwt/people/1", "ana"].map(|name| known.held_by(&[principal(name)].into()).len()), [1, 0, 0]);
     let world = world.when("root", destroy("a")).when("root", prune()).then_is_done();
     assert_eq!(world.state.areas().exposures.value_rows(), 0);
 }
@@ -189,6 +217,7 @@ fn events_and_rows_keep_their_bytes() {
         E::Noted { facts, archived: Some(record) },
         E::Advanced { through: record, is_unread: true },
         E::Pruned { secrets: vec![secret] },
+        E::Noted { facts: vec![F::TokenCreated { creator: ana(), name: principal("ben") }], archived: None },
     ];
     let rows = [
         R::Exposed((value, C::Leak), Exposure { access: Access::Read, since: at, record }),
@@ -200,6 +229,7 @@ fn events_and_rows_keep_their_bytes() {
         R::Account((principal("ben"), ana())),
         R::Unread(record),
         R::Progress(Progress { through: record, upgraded: Revision(8) }),
+        R::TokenName(exposures::TokenName { creator: Holder::Named(ana()), name: Some(principal("ben")) }),
     ];
     let mut loaded = exposures::Exposures::default();
     rows.iter().for_each(|row| loaded.take(row.clone()));

@@ -73,7 +73,6 @@ pub(super) fn principal_of(item: &v1::OffboardingItem) -> Option<String> {
     match item.id.split_once(':')? {
         ("store", place) => Some(format!("store/{}", place.split_once(':')?.1)),
         ("pipeline", name) => Some(format!("pipeline/{name}")),
-        ("child-name", name) => Some(name.to_owned()),
         _ => None,
     }
 }

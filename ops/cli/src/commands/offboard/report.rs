@@ -93,8 +93,6 @@ impl Report {
         } else if self.is_closed() {
             out.note("no listed item or secret is open, but the list has gaps");
         }
-        // A revoked child token is no longer in the inventory, so later runs cannot name it.
-        out.note("reads by child tokens with another name, even revoked ones, are excluded: offboard those names too");
         out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {word}` shows these"));
         Ok(())
     }

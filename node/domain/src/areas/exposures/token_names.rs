@@ -1,0 +1,62 @@
+//! The other names under which principals have created tokens, according to the summarized records.
+
+use super::{Exposures, ExposuresRow, HOLDERS_MAX, Holder};
+use crate::areas::Area;
+use crate::ids::PrincipalName;
+use crate::record::Digest;
+use imbl::OrdSet;
+use serde::{Deserialize, Serialize};
+
+/// The most pairs. Programs get only half, because they may use a new name for each job.
+const PAIRS: usize = HOLDERS_MAX / 4;
+
+/// One stored row.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TokenName {
+    /// Who has created the token.
+    pub creator: Holder,
+    /// The token's principal. `None`, for a group of creators, if there was no room for it.
+    pub name: Option<PrincipalName>,
+}
+
+/// Rows are never removed: a token may be used long after its creation was archived.
+#[derive(Clone, Debug, Default)]
+pub struct TokenNames(pub(super) OrdSet<TokenName>);
+
+impl TokenNames {
+    /// The names of the tokens that this principal has created.
+    #[must_use]
+    pub fn of(&self, creator: &PrincipalName) -> Vec<PrincipalName> {
+        let creator = Holder::Named(creator.clone());
+        let rows = self.0.range(TokenName { creator: creator.clone(), name: None }..);
+        rows.take_while(|row| row.creator == creator).filter_map(|row| row.name.clone()).collect()
+    }
+
+    /// Whether [`of`](Self::of) may lack names.
+    #[must_use]
+    pub fn is_incomplete(&self, creator: &PrincipalName) -> bool {
+        self.0.contains(&TokenName::omitted(creator))
+    }
+
+    pub(crate) fn contains(&self, creator: &PrincipalName, name: &PrincipalName) -> bool {
+        self.0.contains(&TokenName::new(creator, name))
+    }
+
+    pub(crate) fn add(&mut self, creator: &PrincipalName, is_person: bool, name: &PrincipalName, digest: &mut Digest) {
+        let fits = self.contains(creator, name) || self.0.len() < if is_person { PAIRS } else { PAIRS / 2 };
+        let row = if fits { TokenName::new(creator, name) } else { TokenName::omitted(creator) };
+        if self.0.insert(row.clone()).is_none() {
+            digest.add(Exposures::ROWS, &ExposuresRow::TokenName(row));
+        }
+    }
+}
+
+impl TokenName {
+    fn new(creator: &PrincipalName, name: &PrincipalName) -> TokenName {
+        TokenName { creator: Holder::Named(creator.clone()), name: Some(name.clone()) }
+    }
+
+    fn omitted(creator: &PrincipalName) -> TokenName {
+        TokenName { creator: Holder::group_of(creator), name: None }
+    }
+}
