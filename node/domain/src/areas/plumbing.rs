@@ -30,6 +30,10 @@ macro_rules! areas {
         #[allow(missing_docs)]
         pub struct Areas { $(pub $field: $area,)* }
 
+        // Two areas with the same `ROWS` do not compile.
+        #[allow(dead_code)]
+        enum RowKinds { $($name = <$area as Area>::ROWS as isize,)* }
+
         impl Described for AreaCommand {
             fn describe(&self) -> (Operation, String, String) {
                 match *self { $(AreaCommand::$name(ref command) => command.describe(),)* }

@@ -285,7 +285,7 @@ impl Area for Exposures {
     type Event = ExposuresEvent;
     type Row = ExposuresRow;
 
-    const ROWS: u8 = 244;
+    const ROWS: u8 = 245;
 
     fn fold(&mut self, event: &ExposuresEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         use ExposuresEvent as E;
