@@ -26,7 +26,7 @@ const COPYING: [Operation; 3] = [Operation::SecretCopy, Operation::SecretRollbac
 /// Summarizes the next records, if any have to be. Returns whether there were some.
 pub(super) async fn advance(services: &ServiceContext) -> Reply<bool> {
     let (view, held) = (services.view(), services.journal.first_seq());
-    let (archive, Progress { through, upgraded }) = (&view.state.areas().archive, view.state.areas().exposures.progress());
+    let (archive, Progress { through, upgraded, .. }) = (&view.state.areas().archive, view.state.areas().exposures.progress());
     if through >= upgraded.max(archive.newest()) {
         return Ok(false);
     }

@@ -49,6 +49,8 @@ pub struct Progress {
     pub through: Revision,
     /// Leaks and copies up to this record are known only from the audit log. 0 if there can be none.
     pub upgraded: Revision,
+    /// The time of that record.
+    pub since: Stamp,
 }
 
 /// One row of the state. New kinds are added at the end.

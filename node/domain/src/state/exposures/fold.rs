@@ -199,7 +199,7 @@ impl State {
         if self.secret_count() == 0 {
             return;
         }
-        self.areas.exposures.set_progress(Progress { through: Revision(0), upgraded: at.seq }, &mut self.digest);
+        self.areas.exposures.set_progress(Progress { through: Revision(0), upgraded: at.seq, since: at.stamp }, &mut self.digest);
         let ended =
             self.areas.break_glass.incidents().filter_map(|incident| Some((incident.id(), incident.closure.as_ref()?.at)));
         for (id, ended) in ended.collect::<Vec<_>>() {

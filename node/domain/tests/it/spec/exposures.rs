@@ -228,7 +228,7 @@ fn events_and_rows_keep_their_bytes() {
         R::Departure(ana(), Departure { record, is_searched: true }),
         R::Account((principal("ben"), ana())),
         R::Unread(record),
-        R::Progress(Progress { through: record, upgraded: Revision(8) }),
+        R::Progress(Progress { through: record, upgraded: Revision(8), since: at }),
         R::TokenName(exposures::TokenName { creator: Holder::Named(ana()), name: Some(principal("ben")) }),
     ];
     let mut loaded = exposures::Exposures::default();

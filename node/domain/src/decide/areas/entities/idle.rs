@@ -103,10 +103,12 @@ fn is_disposable(state: &State, id: EntityId, now: Stamp) -> bool {
 
 /// Whether only workloads log in as this entity, and none of them has a valid token or has logged in within `idle_ms`.
 fn is_idle(state: &State, entity: EntityId, idle_ms: u64, now: Stamp) -> bool {
+    // Earlier releases did not record the last login.
+    let upgraded = state.areas.exposures.progress().since;
     let mut aliases = state.areas.entities.aliases_of(entity).peekable();
     aliases.peek().is_some()
         && aliases.all(|(entry, alias)| {
-            entry.updated.plus_ms(idle_ms) <= now
+            entry.updated.max(upgraded).plus_ms(idle_ms) <= now
                 && !alias.principals.is_empty()
                 && alias.principals.iter().all(|principal| is_workload(state, principal) && !state.has_logins(principal, 1, now))
         })

@@ -10,10 +10,14 @@ use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::policy::Rule;
 
 /// Jobs log in for an hour by the role `ci`, and their group `shop` gives the policy `db`.
-fn with_ci() -> World {
+fn before_upgrade() -> World {
     let ci = role("oidc.ci", PROVIDER, IssuerKeys::Url(format!("{PROVIDER}/keys")), None, "basic");
-    let world = company().and(members::all_understand(MAINTENANCE_LEVEL)).and(setting("roles-elsewhere/oidc/ci", &[]));
+    let world = company().and(setting("roles-elsewhere/oidc/ci", &[]));
     world.and(done(ci)).and(done(external_group("shop", "db")))
+}
+
+fn with_ci() -> World {
+    before_upgrade().and(members::all_understand(MAINTENANCE_LEVEL))
 }
 
 fn member(who: &'static str, role: &'static str) -> Fact {
@@ -45,6 +49,14 @@ fn an_idle_job_leaves_its_group_and_returns_with_its_entity_while_people_and_act
     let world = world.and(swept_after(2 * DAY_MS));
     assert_eq!(in_shop(&world), all[..2]);
     assert_eq!(in_shop(&world.and(member("merged", "ci"))), all);
+}
+
+#[test]
+fn idle_time_counts_from_the_upgrade() {
+    let world = before_upgrade().and(member("main", "ci")).and(later_ms(2 * IDENTITY_IDLE_MS)).and(member("main", "ci"));
+    let world = world.and(members::all_understand(MAINTENANCE_LEVEL)).and(swept_after(DAY_MS));
+    assert_eq!(in_shop(&world).len(), 1);
+    assert_eq!(in_shop(&world.and(swept_after(IDENTITY_IDLE_MS))), []);
 }
 
 #[test]
