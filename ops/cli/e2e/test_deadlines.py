@@ -147,6 +147,16 @@ class AgedCluster(Case):
             openssl verify -CAfile old-ca.pem new.pem
         """)
 
+    def test_the_ca_of_an_auth_mount_is_announced_until_it_is_replaced(self):
+        def configure():
+            self.vault("auth/kubernetes/config", kubernetes_host="https://k8s.invalid", kubernetes_ca_cert=self.sh(CERTIFICATE))
+            self.assertEqual(self.findings(), {})
+
+        configure()
+        self.clock.set(80)
+        until("it is listed", lambda: set(self.findings()) == {("ca-expiring", "auth/kubernetes/config")})
+        configure()
+
     def test_a_renewal_keeps_constraints_and_an_intermediate_needs_its_parent(self):
         self.variables["HOLDFAST_ENV"] = "vault"
         for mount in ["root", "issuing"]:

@@ -6,6 +6,7 @@ use node_core::engine::Engine;
 use node_domain::State;
 use node_domain::decide::Purpose;
 use node_domain::ids::EnvironmentName;
+use node_domain::policy::vault_settings::{HOME, LOGINS_ELSEWHERE, ROLES_ELSEWHERE};
 use node_domain::secret::Secret;
 use node_services::authn::jwt;
 use node_services::pki;
@@ -17,6 +18,10 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 use zeroize::Zeroizing;
+
+/// The folders with the settings of auth mounts and of their roles.
+pub(super) const AUTH_SETTINGS: [&str; 2] = [LOGINS_ELSEWHERE, ROLES_ELSEWHERE];
+const CERTIFICATE_SETTINGS: [&str; 4] = ["certificate", "jwks_ca_pem", "kubernetes_ca_cert", "oidc_discovery_ca_pem"];
 
 pub(crate) struct ValueDates {
     engine: Arc<Engine>,
@@ -50,7 +55,10 @@ impl ValueDates {
         let (home, clearance) = (state.environment(environment).ok()?, Purpose::Comparison.clearance(&version.seal));
         let payload = self.engine.values.find_uncached(environment, (secret.id, version.number)).ok()??;
         let opened = self.engine.sealing.open(&home.about, clearance, &payload).ok()?;
-        let texts = texts(opened.expose(), version.seal.structured);
+        let mut texts = texts(opened.expose(), version.seal.structured);
+        if environment.as_str() == HOME && AUTH_SETTINGS.iter().any(|folder| secret.path.as_str().starts_with(folder)) {
+            texts = texts.iter().flat_map(|json| trusted_certificates(json)).collect();
+        }
         let validity_ms = texts.iter().filter_map(|text| validity(text, version.created.as_ms())).min_by_key(|period| period.end);
         self.known.lock().insert(version.seal.value_id, Entry { validity_ms: validity_ms.clone(), is_used: true });
         Some(self.deadline(validity_ms?))
@@ -68,6 +76,11 @@ fn texts(plaintext: &[u8], is_structured: bool) -> Vec<Zeroizing<String>> {
     }
     let fields = v1::Fields::decode(plaintext).unwrap_or_default().json.into_values().map(Zeroizing::new);
     fields.filter_map(|json| serde_json::from_str::<String>(&json).ok().map(Zeroizing::new)).collect()
+}
+
+fn trusted_certificates(json: &str) -> Vec<Zeroizing<String>> {
+    let settings: serde_json::Value = serde_json::from_str(json).unwrap_or_default();
+    CERTIFICATE_SETTINGS.iter().filter_map(|name| Some(Zeroizing::new(settings[name].as_str()?.to_owned()))).collect()
 }
 
 fn validity(text: &str, written_ms: u64) -> Option<Range<u64>> {

@@ -21,6 +21,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
         survey.findings.extend(outside::credentials(viewer));
     }
     if section(inputs, &[Kind::CaExpiring], ("CAs", Capability::Audit), survey) {
+        survey.findings.extend(outside::login_authorities(viewer));
         for home in viewer.state().environments() {
             survey.findings.extend(authorities::expiring(viewer, &home.about.name));
             survey.findings.extend(outside::trusted_authorities(viewer, &home.about.name));

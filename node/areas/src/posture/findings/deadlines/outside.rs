@@ -1,22 +1,52 @@
 //! What Holdfast needs to reach other systems. The credentials of stores and connections are secrets, and are checked with those.
 
 use crate::posture::findings::{Finding, Kind};
+use crate::posture::value_dates::AUTH_SETTINGS;
 use crate::posture::viewer::Viewer;
 use node_domain::folder::Folder;
 use node_domain::guard::Severity;
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
-use node_domain::policy::vault_settings::{DIRECTORIES, HOME};
+use node_domain::policy::vault_settings::{DIRECTORIES, HOME, LOGINS_ELSEWHERE};
 use node_domain::rotation::SystemTls;
 use node_domain::secret::Secret;
+use node_domain::vault_paths::to_vault;
 use node_services::authn::own_credentials;
 use node_services::pki::validity_ms;
+use proto_text::shell_word;
 
 /// OIDC client secrets, LDAP bind passwords and Kubernetes reviewer tokens.
 pub(super) fn credentials(viewer: &Viewer) -> Vec<Finding> {
+    check_settings(viewer, DIRECTORIES, credential)
+}
+
+/// The certificates by which auth mounts verify their providers, and certificate roles their clients.
+pub(super) fn login_authorities(viewer: &Viewer) -> Vec<Finding> {
+    AUTH_SETTINGS.into_iter().flat_map(|folder| check_settings(viewer, folder, login_authority)).collect()
+}
+
+fn check_settings(
+    viewer: &Viewer,
+    folder: &str,
+    check: fn(&Viewer, &EnvironmentName, &Secret) -> Option<Finding>,
+) -> Vec<Finding> {
     let home = viewer.state().environments().find(|home| home.about.name.as_str() == HOME);
-    let (Some(home), Ok(folder)) = (home, Folder::parse(DIRECTORIES)) else { return Vec::new() };
-    home.under(&folder, "").filter_map(|secret| credential(viewer, &home.about.name, secret)).collect()
+    let (Some(home), Ok(folder)) = (home, Folder::parse(folder)) else { return Vec::new() };
+    home.under(&folder, "").filter_map(|secret| check(viewer, &home.about.name, secret)).collect()
+}
+
+fn login_authority(viewer: &Viewer, environment: &EnvironmentName, secret: &Secret) -> Option<Finding> {
+    let path = secret.path.as_str();
+    let (_, name) = path.split_once('/').filter(|(_, name)| viewer.may_see(Capability::Identities, &name.replace('/', ".")))?;
+    let deadline = viewer.dates.of(viewer.state(), environment, secret).filter(|deadline| deadline.is_near())?;
+    let subject = match name.rsplit_once('/').filter(|_| !path.starts_with(LOGINS_ELSEWHERE)) {
+        Some((mount, role)) => format!("auth/{}/certs/{}", to_vault(mount), to_vault(role)),
+        None => format!("auth/{}/config", to_vault(name)),
+    };
+    let detail = format!("the certificate that it trusts {}", deadline.words());
+    let fix = format!("bao write {} @settings.json", shell_word(&subject));
+    let found = Finding::new(Kind::CaExpiring, deadline.severity(), &subject, detail, fix);
+    Some(found.due(deadline.date()).needs("all its settings in that file, with the new certificate"))
 }
 
 fn credential(viewer: &Viewer, environment: &EnvironmentName, secret: &Secret) -> Option<Finding> {
