@@ -3,8 +3,10 @@
 use chaos_rig::Server;
 use cluster_tests::processes::{READY, binary};
 use cluster_tests::waiting::until;
+use rustix::fs::{FallocateFlags, fallocate};
 use rustix::process::Signal;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -21,16 +23,22 @@ fn base_port() -> u16 {
     }
 }
 
+/// Waits for all nodes. The first two answer requests while the third is still starting.
+async fn start(data: &Path, log: &Path) -> Server {
+    // The log gets only standard error.
+    let mut command = Command::new("sh");
+    command.args(["-c", r#"exec "$@" >&2"#, "sh"]).arg(binary("holdfastd"));
+    command.args(["dev", "--port", &base_port().to_string(), "--data"]).arg(data);
+    let server = Server::start("dev", command, log).unwrap();
+    until("the cluster is ready", async || std::fs::read_to_string(log).unwrap().lines().any(|line| line == "ready")).await;
+    server
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_development_cluster_has_raised_its_feature_level_when_it_is_ready() {
     let directory = tempfile::tempdir().unwrap();
     let (data, log) = (directory.path().join("dev"), directory.path().join("log"));
-    // The log gets only standard error.
-    let mut command = Command::new("sh");
-    command.args(["-c", r#"exec "$@" >&2"#, "sh"]).arg(binary("holdfastd"));
-    command.args(["dev", "--port", &base_port().to_string(), "--data"]).arg(&data);
-    let _server = Server::start("dev", command, &log).unwrap();
-    until("the cluster is ready", async || std::fs::read_to_string(&log).unwrap().lines().any(|line| line == "ready")).await;
+    let _server = start(&data, &log).await;
     let mut command = Command::new(binary("holdfast"));
     command.args(["audit", "query", "--operation", "level.raised", "-o", "json"]);
     let output = command.env("HOLDFAST_CONFIG", data.join("client.toml")).env_remove("HOLDFAST_TOKEN").output().unwrap();
@@ -42,9 +50,7 @@ async fn a_development_cluster_has_raised_its_feature_level_when_it_is_ready() {
 async fn a_development_cluster_keeps_its_leader_while_it_gets_no_processor() {
     let directory = tempfile::tempdir().unwrap();
     let (data, log) = (directory.path().join("dev"), directory.path().join("log"));
-    let mut command = Command::new(binary("holdfastd"));
-    command.args(["dev", "--port", &base_port().to_string(), "--data"]).arg(&data);
-    let mut server = Server::start("dev", command, &log).unwrap();
+    let mut server = start(&data, &log).await;
     let term = || {
         let mut command = Command::new(binary("holdfast"));
         command
@@ -75,9 +81,7 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
         Err(reason) => return println!("NOT CHECKED: this test needs root and loop devices ({reason})"),
     };
     let (data, log) = (disk.path().join("dev"), directory.path().join("log"));
-    let mut command = Command::new(binary("holdfastd"));
-    command.args(["dev", "--port", &base_port().to_string(), "--data"]).arg(&data);
-    let mut server = Server::start("dev", command, &log).unwrap();
+    let mut server = start(&data, &log).await;
     let has_said = |text: &str| std::fs::read_to_string(&log).unwrap().contains(text);
     let holdfast = |line: &str| {
         let mut command = Command::new(binary("holdfast"));
@@ -88,16 +92,18 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
     let before = holdfast("get kept -o raw").stdout;
 
     let filler = std::fs::File::create(disk.path().join("filler")).unwrap();
-    while rustix::fs::fallocate(&filler, rustix::fs::FallocateFlags::empty(), filler.metadata().unwrap().len(), 1 << 20).is_ok() {
-    }
-    std::io::copy(&mut std::io::repeat(7), &mut std::fs::File::create(disk.path().join("rest")).unwrap()).unwrap_err();
+    let mut rest = std::fs::File::create(disk.path().join("rest")).unwrap();
     until("the cluster pauses", async || {
+        // A spare segment that no longer fits is removed, which frees space again.
+        while fallocate(&filler, FallocateFlags::empty(), filler.metadata().unwrap().len(), 1 << 20).is_ok() {}
+        std::io::copy(&mut std::io::repeat(7), &mut rest).unwrap_err();
         holdfast("--timeout 1s put more --generate 1024");
         has_said("is paused: No space left on device")
     })
     .await;
     filler.set_len(0).unwrap();
-    until("the cluster resumes", async || holdfast("--timeout 1s put more --generate 16").status.success()).await;
+    until("the cluster resumes", async || has_said("the cluster has resumed")).await;
+    until("it accepts a write", async || holdfast("--timeout 1s put more --generate 16").status.success()).await;
     assert_eq!((before.len(), holdfast("get kept -o raw").stdout), (16, before));
     assert!(server.signal(Signal::TERM));
     assert!(server.blocking_ends_within(READY).unwrap().success());
