@@ -13,7 +13,6 @@
 mod bounded;
 mod entry;
 pub mod generate;
-pub mod http_client;
 mod issuer;
 pub mod ldap;
 mod mysql;
@@ -35,6 +34,7 @@ use issuer::BoundedIssuer;
 
 pub use issuer::{Key, KeyIssuer, KeyList};
 pub use outside::{Answer, Fault, Kind, Login, Outside, Place, Rights, Tls};
+pub use proto_cloud::http_client;
 pub use webhook::Webhooks;
 
 /// The system at `place`, asked as its `administrator`. Nothing is opened yet: each call opens what it needs, and closes it.

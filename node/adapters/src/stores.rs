@@ -7,12 +7,8 @@
 mod aws;
 mod azure;
 mod bearer;
-mod context;
-mod denial;
-mod error;
 mod gcp;
 mod guard;
-mod http;
 mod kind;
 mod limits;
 mod login;
@@ -20,25 +16,25 @@ mod policy;
 mod remote;
 mod settings;
 mod store;
-mod token_cache;
 mod vault;
 mod vault_fields;
 mod version_id;
 
 use std::sync::Arc;
 
+use proto_cloud::{context, denial, http, token_cache};
+
 pub(crate) use aws::iam;
 pub use aws::kms::KmsClient;
 pub use azure::keys::KeyVaultKey;
-pub use context::StoreContext;
-pub use error::{ErrorKind, StoreError};
 pub use gcp::kms::CloudKmsKey;
 pub use kind::StoreKind;
-pub use limits::{CALL_TIMEOUT, REQUEST_TIMEOUT};
+pub use limits::CALL_TIMEOUT;
 pub use login::StoreLogin;
+pub use proto_cloud::{ErrorKind, REQUEST_TIMEOUT, Reply, StoreContext, StoreError};
 pub use remote::{Attributes, Metadata, Origin, RemoteState, Version};
 pub use settings::{OPTIONS, StoreSettings};
-pub use store::{Access, DeniedFolder, Entry, Page, Permissions, Reply, Secret, SecretStore, Write, Written};
+pub use store::{Access, DeniedFolder, Entry, Page, Permissions, Secret, SecretStore, Write, Written};
 pub use vault::TransitClient;
 
 /// The client of a store. It sends nothing yet. Keep it: it holds the open connections and the login token.
@@ -48,7 +44,7 @@ pub use vault::TransitClient;
 pub fn connect(settings: &StoreSettings, login: StoreLogin, context: StoreContext) -> Result<Arc<dyn SecretStore>, StoreError> {
     let credential = login.parse()?;
     let secrets = credential.as_ref().map(login::Credential::secrets).unwrap_or_default();
-    let (http, node) = context.into_parts(settings)?;
+    let (http, node) = context.into_parts(&settings.options)?;
     let client: Box<dyn SecretStore> = match settings.kind {
         StoreKind::Vault => vault::connect(settings, credential, http, node)?,
         StoreKind::Aws => Box::new(aws::SecretsManager::new(settings, credential, http, node)?),

@@ -1,6 +1,6 @@
 //! The shared AWS configuration and credentials files.
 
-#[path = "../../../../node/adapters/src/stores/aws/shared_file.rs"]
+#[path = "../../../../proto/cloud/src/aws/shared_file.rs"]
 mod shared_file;
 
 use crate::input::text;

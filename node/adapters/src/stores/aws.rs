@@ -3,17 +3,14 @@
 //! A write is conditional in two steps: it adds a version with a staging label of our own, and then moves `AWSCURRENT` to it from
 //! the expected version. AWS refuses the move if the label is elsewhere.
 
-mod config;
-mod credentials;
 pub(crate) mod iam;
 pub(super) mod kms;
-mod partition;
 mod session;
-mod shared_file;
-mod sigv4;
 mod write;
 
 use data_encoding::BASE64;
+pub(super) use proto_cloud::aws::partition::Partition;
+use proto_cloud::aws::{config, credentials, sigv4};
 use serde_json::{Value, json};
 
 use super::context::Node;
@@ -26,7 +23,6 @@ use super::{
     Access, Attributes, Entry, ErrorKind, Metadata, Page, Permissions, RemoteState, Reply, Secret, SecretStore, StoreError,
     StoreSettings, Version, Write, Written, version_id,
 };
-pub(super) use partition::Partition;
 use session::{Session, code, into_body, is_gone};
 
 const CURRENT: &str = "AWSCURRENT";

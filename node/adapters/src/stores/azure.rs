@@ -3,13 +3,13 @@
 //! It has no conditional write. A write lists the versions before and after, and reports those that someone else added in between.
 //! Each of our versions has a tag with the write's token, by which a repeated write finds it.
 
-mod entra;
 pub(super) mod keys;
 mod properties;
 mod versions;
 mod write;
 
 use data_encoding::BASE64;
+use proto_cloud::azure::{API_VERSION, Entra};
 use reqwest::{Method, Url};
 use serde_json::{Value, json};
 
@@ -24,7 +24,6 @@ use super::{
 };
 use versions::{Item, TieBreaks};
 
-const API_VERSION: &str = "api-version=7.6";
 /// Key Vault stores only text.
 const BINARY: &str = "application/octet-stream;base64";
 
@@ -76,7 +75,7 @@ impl KeyVault {
         http: Http,
         node: Node,
     ) -> Result<KeyVault, StoreError> {
-        let session = BearerSession::new(http, Box::new(entra::Entra::new(settings, credential, node.clone())?));
+        let session = BearerSession::new(http, Box::new(Entra::new(&settings.options, credential, node.clone())?));
         let expiry_days = settings.option("expiry-days").and_then(|days| days.parse().ok());
         Ok(KeyVault { session, address: settings.address(), tie_breaks: TieBreaks::default(), node, expiry_days })
     }

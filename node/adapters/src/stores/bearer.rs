@@ -1,19 +1,12 @@
 //! Requests with an OAuth 2.0 bearer token, as Azure and Google take them.
 
-use reqwest::{Method, RequestBuilder};
+use proto_cloud::token_source::TokenSource;
+use reqwest::Method;
 use serde_json::Value;
 
 use super::http::{self, Effect, Http, Response};
-use super::token_cache::{Token, TokenCache};
+use super::token_cache::TokenCache;
 use super::{Permissions, Reply, StoreError};
-
-/// Assumed where a token response does not say.
-const LIFETIME_S_DEFAULT: u64 = 600;
-
-/// A login method.
-pub(super) trait TokenSource: Send + Sync {
-    fn token<'a>(&'a self, http: &'a Http) -> Reply<'a, Token>;
-}
 
 pub(super) struct BearerSession {
     http: Http,
@@ -87,15 +80,4 @@ impl Probe {
     pub(super) fn new(permission: &'static str, method: Method, url: String, body: Option<Value>) -> Probe {
         Probe { permission, method, url, body, is_conclusive: true }
     }
-}
-
-pub(super) async fn request_token(request: RequestBuilder) -> Result<Token, StoreError> {
-    read_token(http::send(request, Effect::Reads).await?)
-}
-
-/// Reads the response of RFC 6749, section 5.1.
-pub(super) fn read_token(response: Response) -> Result<Token, StoreError> {
-    let body = response.into_login()?;
-    let lifetime_s = http::integer(&body["expires_in"]).unwrap_or(LIFETIME_S_DEFAULT);
-    Ok(Token::new(http::required(&body, "access_token")?, Some(lifetime_s)))
 }

@@ -4,11 +4,12 @@
 //! added one since the check.
 
 pub(super) mod kms;
-mod oauth;
 mod replication;
 mod versions;
 mod write;
 
+use proto_cloud::gcp::OAuth;
+use proto_cloud::options::is_identifier;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -18,7 +19,6 @@ use super::http::{Http, Response, escape, integer, items, next_page, required};
 use super::limits::VERSION_PAGES_MAX;
 use super::login::Credential;
 use super::remote::was_created_empty;
-use super::settings::is_identifier;
 use super::store::OWNER_TAG;
 use super::{
     Access, Attributes, Entry, ErrorKind, Metadata, Page, Permissions, RemoteState, Reply, Secret, SecretStore, StoreError,
@@ -78,7 +78,7 @@ impl SecretManager {
         node: Node,
     ) -> Result<SecretManager, StoreError> {
         let own_project = credential.as_ref().and_then(|key| key.field("project_id")).map(str::to_owned);
-        let source = oauth::OAuth::new(settings, credential, node)?;
+        let source = OAuth::new(&settings.options, credential, node)?;
         let project = settings.option("project").or(own_project.as_deref()).filter(|project| is_identifier(project));
         let project = project.ok_or_else(|| StoreError::misconfigured("Google Secret Manager needs --project"))?;
         let location = settings.option("region").map(|region| format!("/locations/{region}"));

@@ -1,11 +1,10 @@
 //! The settings of a store, parsed from its options.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
+use proto_cloud::options::{Options, is_identifier, is_loopback};
 use reqwest::{Certificate, Url};
 
-use super::aws::Partition;
 use super::limits::{CA_BYTES_MAX, EXPIRY_DAYS_MAX, OPTION_BYTES_MAX};
 use super::{StoreError, StoreKind};
 
@@ -36,7 +35,7 @@ pub const OPTIONS: &[&str] = &[
 pub struct StoreSettings {
     /// Which API the store has.
     pub kind: StoreKind,
-    options: BTreeMap<String, String>,
+    pub(super) options: Options,
 }
 
 impl StoreSettings {
@@ -46,9 +45,9 @@ impl StoreSettings {
     /// `Misconfigured` for an option that is missing, invalid, or has no effect for this kind.
     pub fn parse(kind: StoreKind, options: &BTreeMap<String, String>) -> Result<StoreSettings, StoreError> {
         let given = options.iter().map(|(name, value)| (name.clone(), value.trim().to_owned()));
-        let mut settings = StoreSettings { kind, options: given.filter(|(_, value)| !value.is_empty()).collect() };
+        let mut settings = StoreSettings { kind, options: Options(given.filter(|(_, value)| !value.is_empty()).collect()) };
         let allows_http = settings.option("allow-http") == Some("true");
-        for (name, value) in &mut settings.options {
+        for (name, value) in &mut settings.options.0 {
             let wrong = |why: &str| StoreError::misconfigured(format!("--{name} {why}"));
             if !own_options(kind).contains(&name.as_str()) && !OPTIONS[..3].contains(&name.as_str()) {
                 return Err(wrong(&format!("does not apply to {}", kind.product())));
@@ -64,7 +63,7 @@ impl StoreSettings {
     pub fn address(&self) -> String {
         match (self.option("endpoint"), self.kind, self.option("region")) {
             (Some(endpoint), ..) => endpoint.to_owned(),
-            (None, StoreKind::Aws, _) => self.aws_address("secretsmanager"),
+            (None, StoreKind::Aws, _) => self.options.aws_address("secretsmanager"),
             (None, _, Some(region)) => format!("https://secretmanager.{region}.rep.googleapis.com"),
             (None, _, None) => "https://secretmanager.googleapis.com".to_owned(),
         }
@@ -83,7 +82,7 @@ impl StoreSettings {
     }
 
     pub(super) fn option(&self, name: &str) -> Option<&str> {
-        self.options.get(name).map(String::as_str)
+        self.options.option(name)
     }
 
     pub(super) fn keeps_versions(&self) -> bool {
@@ -92,17 +91,6 @@ impl StoreSettings {
 
     pub(super) fn mount(&self) -> &str {
         self.option("mount").unwrap_or(if self.can_write() { "secret" } else { "database" })
-    }
-
-    pub(super) fn aws_address(&self, service: &str) -> String {
-        let region = self.option("region").unwrap_or_default();
-        format!("https://{service}.{region}.{}", Partition::of(region).dns_suffix)
-    }
-
-    /// Where logins go, if not to the cloud's own service. An emulator on this machine serves its logins too.
-    pub(super) fn auth_address(&self) -> Option<&str> {
-        let is_local = |endpoint: &&str| Url::parse(endpoint).is_ok_and(|url| is_loopback(&url));
-        self.option("auth-endpoint").or(self.option("endpoint").filter(is_local))
     }
 
     fn check_complete(&self) -> Result<(), StoreError> {
@@ -123,17 +111,6 @@ impl StoreSettings {
         }
         Ok(())
     }
-}
-
-pub(super) fn is_loopback(url: &Url) -> bool {
-    let host = url.host_str().unwrap_or_default();
-    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-}
-
-/// Whether text can be put into a host name or a path segment as it is.
-pub(super) fn is_identifier(text: &str) -> bool {
-    text.starts_with(|letter: char| letter.is_ascii_alphanumeric())
-        && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.:".contains(letter))
 }
 
 fn own_options(kind: StoreKind) -> &'static [&'static str] {

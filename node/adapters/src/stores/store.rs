@@ -1,15 +1,10 @@
 //! The trait for secret stores, and the types of its calls.
 
 use std::fmt;
-use std::future::Future;
-use std::pin::Pin;
 
 use storage_crypto::SecretBytes;
 
-use super::{Attributes, Metadata, Origin, StoreError, Version};
-
-/// The reply of a store, on its way.
-pub type Reply<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
+use super::{Attributes, Metadata, Origin, Reply, StoreError, Version};
 
 /// An external secret store: Vault or OpenBao, AWS Secrets Manager, Azure Key Vault, Google Secret Manager.
 ///

@@ -14,6 +14,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto-record", Some(&[])),
     ("proto-text", Some(&[])),
     (SHARED, Some(&[])),
+    ("proto-cloud", Some(&[])),
     ("proto-client", Some(&["proto", "proto-text"])),
     ("storage-crypto", Some(&[])),
     ("proto-proof", Some(&["proto-record", "storage-crypto"])),
@@ -22,7 +23,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("raft", Some(&["storage", "storage-crypto", "proto", "proto-record"])),
     ("node-domain", Some(&["proto-record"])),
     ("node-domain-tests", Some(&["node-domain", "proto-record"])),
-    ("node-adapters", Some(&["storage-crypto"])),
+    ("node-adapters", Some(&["proto-cloud", "storage-crypto"])),
     ("node-kms", Some(&["storage-crypto", "node-adapters"])),
     (
         "node-core",

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::config::{Config, Purpose};
-use super::credentials::instance_metadata;
+use super::credentials::instance_region;
 use super::session::{Session, code};
-use crate::stores::http::{self, Effect};
+use crate::stores::http::Effect;
 use crate::stores::{ErrorKind, StoreContext, StoreError, StoreKind, StoreSettings};
 
 /// A client of AWS KMS in one region.
@@ -28,7 +28,7 @@ impl KmsClient {
         let region = region.ok_or_else(|| StoreError::misconfigured("no region: name it in the settings or in AWS_REGION"))?;
         let settings = StoreSettings::parse(StoreKind::Aws, &[("region".to_owned(), region.clone())].into());
         let settings = settings.map_err(|_| StoreError::misconfigured("the region must be a name such as eu-west-1"))?;
-        Session::with(&settings, endpoint, None, context.into_parts(&settings)?.0, config)
+        Session::with(&settings, endpoint, None, context.into_parts(&settings.options)?.0, config)
             .map(|session| KmsClient { session, region })
     }
 
@@ -56,10 +56,4 @@ impl KmsClient {
             code => Ok(Err((code.to_owned(), response.explanation()))),
         }
     }
-}
-
-async fn instance_region(config: &Config) -> Option<String> {
-    let read = instance_metadata(config).await.ok()?;
-    let response = http::send(read("placement/region"), Effect::Reads).await.ok()?;
-    response.is_success().then(|| response.text().to_owned())
 }

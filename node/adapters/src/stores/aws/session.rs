@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use jiff::fmt::rfc2822::DateTimeParser;
+pub(super) use proto_cloud::aws::error_code::{code, throttled};
 use reqwest::Method;
 use serde_json::Value;
 
@@ -26,7 +27,6 @@ const REFUSED_CREDENTIALS: &[&str] = &[
     "ExpiredToken",
     "RequestExpired",
 ];
-const THROTTLED: &[&str] = &["ThrottlingException", "Throttling", "TooManyRequestsException", "RequestLimitExceeded"];
 
 pub(super) struct Session {
     http: Http,
@@ -60,9 +60,9 @@ impl Session {
             Purpose::Store => ("secretsmanager", "secretsmanager"),
             Purpose::Seal => ("kms", "TrentService"),
         };
-        let address = endpoint.map_or_else(|| config.address(service, settings), str::to_owned);
-        let signer = Signer::new(service, settings, config.node.clone());
-        let provider = Provider::new(settings, credential, config)?;
+        let address = endpoint.map_or_else(|| config.address(service, &settings.options), str::to_owned);
+        let signer = Signer::new(service, &settings.options, config.node.clone());
+        let provider = Provider::new(&settings.options, credential, config)?;
         Ok(Session { http, address, target, signer, provider, cache: TokenCache::default() })
     }
 
@@ -103,20 +103,9 @@ impl Session {
     }
 }
 
-/// The error code without its namespace. Empty for a success.
-pub(super) fn code(response: &Response) -> &str {
-    let code = response.body["__type"].as_str().or_else(|| response.element("Code")).filter(|_| !response.is_success());
-    code.and_then(|code| code.rsplit('#').next()).unwrap_or_default()
-}
-
 pub(super) fn is_gone(response: &Response) -> bool {
     let is_deleted = || ["for deletion", "marked deleted"].iter().any(|words| response.explanation().contains(words));
     code(response) == "ResourceNotFoundException" || (code(response) == "InvalidRequestException" && is_deleted())
-}
-
-/// AWS reports throttling with status 400.
-pub(super) fn throttled(response: &Response) -> Option<StoreError> {
-    THROTTLED.contains(&code(response)).then(|| response.error(ErrorKind::Throttled, "is throttling requests"))
 }
 
 pub(super) fn into_body(response: Response) -> Result<Value, StoreError> {

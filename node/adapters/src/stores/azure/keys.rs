@@ -5,7 +5,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use storage_crypto::SecretBytes;
 
-use super::{API_VERSION, entra::Entra, has_code};
+use super::{API_VERSION, Entra, has_code};
 use crate::stores::bearer::BearerSession;
 use crate::stores::http::{escape, required};
 use crate::stores::{ErrorKind, StoreContext, StoreError, StoreLogin, StoreSettings};
@@ -27,8 +27,8 @@ impl KeyVaultKey {
         login: StoreLogin,
         context: StoreContext,
     ) -> Result<KeyVaultKey, StoreError> {
-        let (http, node) = context.into_parts(settings)?;
-        let session = BearerSession::new(http, Box::new(Entra::new(settings, login.parse()?, node)?));
+        let (http, node) = context.into_parts(&settings.options)?;
+        let session = BearerSession::new(http, Box::new(Entra::new(&settings.options, login.parse()?, node)?));
         Ok(KeyVaultKey { session, url: format!("{}/keys/{}", settings.address(), escape(name)) })
     }
 

@@ -5,7 +5,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use storage_crypto::SecretBytes;
 
-use super::{oauth::OAuth, status};
+use super::{OAuth, status};
 use crate::stores::bearer::BearerSession;
 use crate::stores::http::required;
 use crate::stores::{ErrorKind, StoreContext, StoreError, StoreLogin, StoreSettings};
@@ -27,8 +27,8 @@ impl CloudKmsKey {
         login: StoreLogin,
         context: StoreContext,
     ) -> Result<CloudKmsKey, StoreError> {
-        let (http, node) = context.into_parts(settings)?;
-        let session = BearerSession::new(http, Box::new(OAuth::new(settings, login.parse()?, node)?));
+        let (http, node) = context.into_parts(&settings.options)?;
+        let session = BearerSession::new(http, Box::new(OAuth::new(&settings.options, login.parse()?, node)?));
         Ok(CloudKmsKey { session, url: format!("{}/v1/{name}", settings.address()) })
     }
 

@@ -26,7 +26,7 @@ impl TransitClient {
         login: StoreLogin,
         context: StoreContext,
     ) -> Result<TransitClient, StoreError> {
-        let (http, node) = context.into_parts(settings)?;
+        let (http, node) = context.into_parts(&settings.options)?;
         Ok(TransitClient {
             session: Session::new(settings, "transit", login.parse()?, http, node)?,
             key_name: key_name.to_owned(),

@@ -5,14 +5,14 @@ use serde_json::Value;
 use zeroize::Zeroizing;
 
 use super::config::{Config, PROFILE_DEPTH_MAX, Purpose};
-use super::session::throttled;
+use super::error_code::throttled;
 use super::sigv4::Signer;
-use crate::stores::context::read_token_file;
-use crate::stores::http::{self, Effect, FORM, Http, query, required};
-use crate::stores::login::{Credential, missing_fields};
-use crate::stores::settings::is_loopback;
-use crate::stores::token_cache::Token;
-use crate::stores::{ErrorKind, Reply, StoreError, StoreSettings, version_id};
+use crate::context::read_token_file;
+use crate::credential::{Credential, missing_fields};
+use crate::http::{self, Effect, FORM, Http, query, required};
+use crate::options::is_loopback;
+use crate::token_cache::Token;
+use crate::{ErrorKind, Options, Reply, StoreError};
 
 const STS_VERSION: (&str, &str) = ("Version", "2011-06-15");
 const CONTAINER_ADDRESS: &str = "http://169.254.170.2";
@@ -23,15 +23,15 @@ const UNSUPPORTED: [&str; 4] = ["sso_session", "sso_start_url", "login_session",
 /// Keys in files may be replaced by another program.
 const FILE_LIFETIME_S: u64 = 600;
 
-pub(super) struct Provider {
+pub struct Provider {
     /// `None`: the node's identity.
     credential: Option<Credential>,
-    settings: StoreSettings,
+    settings: Options,
     sts_url: String,
     config: Config,
 }
 
-pub(super) fn keys(id: &str, secret: &str, session: Option<&str>, lifetime_s: Option<u64>) -> Token {
+pub fn keys(id: &str, secret: &str, session: Option<&str>, lifetime_s: Option<u64>) -> Token {
     let mut token = Token::new(secret, lifetime_s);
     (token.access_key_id, token.session_token) = (id.to_owned(), Zeroizing::new(session.unwrap_or_default().to_owned()));
     token
@@ -55,13 +55,13 @@ fn is_confidential(url: &str) -> bool {
 }
 
 impl Provider {
-    pub(super) fn new(settings: &StoreSettings, credential: Option<Credential>, config: Config) -> Result<Provider, StoreError> {
+    pub fn new(settings: &Options, credential: Option<Credential>, config: Config) -> Result<Provider, StoreError> {
         credential.as_ref().map(keys_of).transpose()?;
         let sts = settings.auth_address().map_or_else(|| config.address("sts", settings), str::to_owned);
         Ok(Provider { credential, settings: settings.clone(), sts_url: format!("{}/", sts.trim_end_matches('/')), config })
     }
 
-    pub(super) async fn credentials(&self, http: &Http) -> Result<Token, StoreError> {
+    pub async fn credentials(&self, http: &Http) -> Result<Token, StoreError> {
         let base = match &self.credential {
             Some(credential) => keys_of(credential)?,
             None => self.node_chain(http).await?,
@@ -212,12 +212,18 @@ impl Provider {
 
     fn seconds_until(&self, time: &Value) -> u64 {
         let left = |time: jiff::Timestamp| (time.as_second() - self.config.node.now().as_second()).try_into().unwrap_or(0);
-        version_id::timestamp(time).map_or(FILE_LIFETIME_S, left)
+        time.as_str().and_then(|time| time.parse().ok()).map_or(FILE_LIFETIME_S, left)
     }
 }
 
+pub async fn instance_region(config: &Config) -> Option<String> {
+    let read = instance_metadata(config).await.ok()?;
+    let response = http::send(read("placement/region"), Effect::Reads).await.ok()?;
+    response.is_success().then(|| response.text().to_owned())
+}
+
 /// Opens an IMDSv2 session. The result builds the request for a path below `meta-data`.
-pub(super) async fn instance_metadata(config: &Config) -> Result<impl Fn(&str) -> RequestBuilder, StoreError> {
+async fn instance_metadata(config: &Config) -> Result<impl Fn(&str) -> RequestBuilder, StoreError> {
     let disabled = || no_identity("it has no keys, web identity or container role, and AWS_EC2_METADATA_DISABLED is set");
     let (address, http) = (config.metadata_address().ok_or_else(disabled)?, Http::direct()?);
     let request = http.request(Method::PUT, &format!("{address}/latest/api/token")).header("content-length", 0);

@@ -6,7 +6,7 @@ use reqwest::ClientBuilder;
 use zeroize::Zeroizing;
 
 use super::http::Http;
-use super::{ErrorKind, StoreError, StoreSettings};
+use super::{ErrorKind, Options, StoreError};
 
 type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 type Variables = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
@@ -14,7 +14,8 @@ type Variables = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 /// The node's way to the network, its clock and its environment.
 pub struct StoreContext {
     http: ClientBuilder,
-    pub(super) node: Node,
+    /// The clock and the environment.
+    pub node: Node,
 }
 
 impl StoreContext {
@@ -31,34 +32,36 @@ impl StoreContext {
         self
     }
 
-    pub(super) fn into_parts(self, settings: &StoreSettings) -> Result<(Http, Node), StoreError> {
+    /// Builds the HTTP client, which also trusts the option `ca-cert`.
+    pub fn into_parts(self, settings: &Options) -> Result<(Http, Node), StoreError> {
         self.into_parts_trusting(settings.option("ca-cert"))
     }
 
-    pub(super) fn into_parts_trusting(self, ca_pem: Option<&str>) -> Result<(Http, Node), StoreError> {
+    /// Builds the HTTP client, which also trusts `ca_pem`.
+    pub fn into_parts_trusting(self, ca_pem: Option<&str>) -> Result<(Http, Node), StoreError> {
         Ok((Http::new(self.http, ca_pem)?, self.node))
     }
 }
 
 /// The clock and the environment.
 #[derive(Clone)]
-pub(super) struct Node {
+pub struct Node {
     now_ms: Clock,
     variables: Variables,
 }
 
 impl Node {
-    pub(super) fn now(&self) -> jiff::Timestamp {
+    pub fn now(&self) -> jiff::Timestamp {
         jiff::Timestamp::from_millisecond((self.now_ms)().try_into().unwrap_or(0)).unwrap_or_default()
     }
 
-    pub(super) fn variable(&self, name: &str) -> Option<String> {
+    pub fn variable(&self, name: &str) -> Option<String> {
         (self.variables)(name).filter(|value| !value.is_empty())
     }
 }
 
 /// Reads a token from a file. Call it for every login, because Kubernetes replaces such files.
-pub(super) async fn read_token_file(path: &str) -> Result<Zeroizing<String>, StoreError> {
+pub async fn read_token_file(path: &str) -> Result<Zeroizing<String>, StoreError> {
     let text = tokio::fs::read_to_string(path).await.map(Zeroizing::new).map_err(|error| {
         StoreError::new(ErrorKind::Unauthenticated, format!("cannot read this node's identity from {path}: {error}"))
     })?;

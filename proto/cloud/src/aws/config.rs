@@ -3,11 +3,11 @@
 use zeroize::Zeroizing;
 
 use super::shared_file::{self, Values};
-use crate::stores::context::{Node, read_token_file};
-use crate::stores::{StoreError, StoreSettings};
+use crate::context::{Node, read_token_file};
+use crate::{Options, StoreError};
 
 /// Bounds a chain of `source_profile`, which may be a loop.
-pub(super) const PROFILE_DEPTH_MAX: usize = 16;
+pub const PROFILE_DEPTH_MAX: usize = 16;
 /// The domain of each partition, and its domain for IPv4 and IPv6: botocore's `partitions.json`.
 const DUAL_STACK: [(&str, &str); 7] = [
     ("amazonaws.com", "api.aws"),
@@ -21,27 +21,27 @@ const DUAL_STACK: [(&str, &str); 7] = [
 
 /// Who reads the settings. The two were released with different rules, and an upgrade must not change the identity of either.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub enum Purpose {
     /// Has its own region, endpoint and role, so it ignores `~/.aws/config` and `AWS_ENDPOINT_URL`.
     Store,
     /// Follows the AWS SDK for Rust.
     Seal,
 }
 
-pub(super) struct Config {
-    pub(super) node: Node,
-    pub(super) purpose: Purpose,
+pub struct Config {
+    pub node: Node,
+    pub purpose: Purpose,
     values: Values,
 }
 
 impl Config {
     /// The environment variables alone.
-    pub(super) fn new(node: Node, purpose: Purpose) -> Config {
+    pub fn new(node: Node, purpose: Purpose) -> Config {
         Config { node, purpose, values: Values::new() }
     }
 
     /// The same with what the shared files contain now.
-    pub(super) async fn with_files(&self) -> Result<Config, StoreError> {
+    pub async fn with_files(&self) -> Result<Config, StoreError> {
         let mut config = Config::new(self.node.clone(), self.purpose);
         if self.purpose == Purpose::Seal {
             shared_file::parse(&mut config.values, &self.read("AWS_CONFIG_FILE", "~/.aws/config").await?, false);
@@ -50,15 +50,15 @@ impl Config {
         Ok(config)
     }
 
-    pub(super) fn profile(&self) -> String {
+    pub fn profile(&self) -> String {
         self.node.variable("AWS_PROFILE").unwrap_or_else(|| "default".to_owned())
     }
 
-    pub(super) fn in_profile(&self, profile: &str, key: &str) -> Option<&str> {
+    pub fn in_profile(&self, profile: &str, key: &str) -> Option<&str> {
         self.value(format!("profile {profile}"), key)
     }
 
-    pub(super) fn region(&self) -> Option<String> {
+    pub fn region(&self) -> Option<String> {
         let profile = self.profile();
         let sources = std::iter::successors(Some(profile.as_str()), |name| self.in_profile(name, "source_profile"));
         let inherited = sources.take(PROFILE_DEPTH_MAX).find_map(|name| self.in_profile(name, "region")).map(str::to_owned);
@@ -66,7 +66,7 @@ impl Config {
     }
 
     /// Where a service is, in the region of `settings`.
-    pub(super) fn address(&self, service: &str, settings: &StoreSettings) -> String {
+    pub fn address(&self, service: &str, settings: &Options) -> String {
         let is_seal = self.purpose == Purpose::Seal;
         if let Some(url) = self.endpoint_url(service).filter(|_| is_seal && !self.is_on("ignore_configured_endpoint_urls")) {
             return url;
@@ -81,7 +81,7 @@ impl Config {
     }
 
     /// Where the instance metadata service is, unless it is disabled.
-    pub(super) fn metadata_address(&self) -> Option<String> {
+    pub fn metadata_address(&self) -> Option<String> {
         let is_ipv6 = self.setting("ec2_metadata_service_endpoint_mode").is_some_and(|mode| mode.eq_ignore_ascii_case("ipv6"));
         let default = if is_ipv6 { "http://[fd00:ec2::254]" } else { "http://169.254.169.254" };
         let address = self.setting("ec2_metadata_service_endpoint");
@@ -127,7 +127,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::stores::{StoreContext, StoreKind};
+    use crate::StoreContext;
 
     #[test]
     fn the_default_section_applies_unless_there_is_a_profile_of_that_name() {
@@ -149,7 +149,7 @@ mod tests {
         let context = StoreContext::new(crate::http_client::builder(), Arc::new(|| 0));
         let context = context.with_variables(Arc::new(move |name| variables.get(name).map(|value| (*value).to_owned())));
         let config = Config::new(context.node, Purpose::Store);
-        let settings = StoreSettings::parse(StoreKind::Aws, &[("region".into(), "us-gov-west-1".into())].into()).unwrap();
+        let settings = Options::in_region("us-gov-west-1");
         assert_eq!(config.address("secretsmanager", &settings), "https://secretsmanager-fips.us-gov-west-1.amazonaws.com");
         assert_eq!(config.address("sts", &settings), "https://sts.us-gov-west-1.amazonaws.com");
         assert_eq!(config.metadata_address().unwrap(), "http://[fd00:ec2::254]");

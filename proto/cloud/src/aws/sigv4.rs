@@ -6,28 +6,28 @@ use reqwest::{RequestBuilder, Url};
 use sha2::Sha256;
 use zeroize::Zeroizing;
 
-use crate::stores::context::Node;
-use crate::stores::http::sha256_hex;
-use crate::stores::token_cache::Token;
-use crate::stores::{StoreError, StoreSettings};
+use crate::context::Node;
+use crate::http::sha256_hex;
+use crate::token_cache::Token;
+use crate::{Options, StoreError};
 
-pub(super) struct Signer {
+pub struct Signer {
     service: &'static str,
     region: String,
     node: Node,
 }
 
 impl Signer {
-    pub(super) fn new(service: &'static str, settings: &StoreSettings, node: Node) -> Signer {
+    pub fn new(service: &'static str, settings: &Options, node: Node) -> Signer {
         Signer::in_region(service, settings.option("region").unwrap_or_default(), node)
     }
 
-    pub(super) fn in_region(service: &'static str, region: &str, node: Node) -> Signer {
+    pub fn in_region(service: &'static str, region: &str, node: Node) -> Signer {
         Signer { service, region: region.to_owned(), node }
     }
 
     /// Adds `headers`, whose names are in lower case, the body and the signature to a request for `url`.
-    pub(super) fn sign(
+    pub fn sign(
         &self,
         request: RequestBuilder,
         url: &str,

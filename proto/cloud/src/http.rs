@@ -14,23 +14,23 @@ use super::limits::{CONNECT_TIMEOUT, IDLE_TIMEOUT, REQUEST_TIMEOUT, RESPONSE_BYT
 use super::{ErrorKind, Reply, StoreError};
 use crate::http_client::{self, chain};
 
-pub(super) const FORM: &str = "application/x-www-form-urlencoded";
+pub const FORM: &str = "application/x-www-form-urlencoded";
 /// Everything but the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// Whether a request changes a secret. It decides what a lost response means.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Effect {
+pub enum Effect {
     Reads,
     Changes,
 }
 
 /// A pool of connections.
-pub(super) struct Http(Client);
+pub struct Http(Client);
 
 impl Http {
     /// `ca_pem` is trusted in addition to the node's CAs, because logins go to other servers than secrets do.
-    pub(super) fn new(builder: ClientBuilder, ca_pem: Option<&str>) -> Result<Http, StoreError> {
+    pub fn new(builder: ClientBuilder, ca_pem: Option<&str>) -> Result<Http, StoreError> {
         let failed =
             |error: reqwest::Error| StoreError::misconfigured(format!("cannot set up the HTTP client: {}", chain(&error)));
         let mut builder = builder.connect_timeout(CONNECT_TIMEOUT).timeout(REQUEST_TIMEOUT).pool_idle_timeout(IDLE_TIMEOUT);
@@ -41,15 +41,15 @@ impl Http {
     }
 
     /// For a metadata service, which must never be reached through a proxy.
-    pub(super) fn direct() -> Result<Http, StoreError> {
+    pub fn direct() -> Result<Http, StoreError> {
         Http::new(http_client::builder().no_proxy(), None)
     }
 
-    pub(super) fn request(&self, method: Method, url: &str) -> RequestBuilder {
+    pub fn request(&self, method: Method, url: &str) -> RequestBuilder {
         self.0.request(method, url)
     }
 
-    pub(super) fn json(&self, method: Method, url: &str, body: Option<&Value>) -> RequestBuilder {
+    pub fn json(&self, method: Method, url: &str, body: Option<&Value>) -> RequestBuilder {
         let request = self.request(method, url);
         match body {
             Some(body) => request.header("content-type", "application/json").body(body.to_string()),
@@ -57,13 +57,13 @@ impl Http {
         }
     }
 
-    pub(super) fn form(&self, url: &str, fields: &[(&str, &str)]) -> RequestBuilder {
+    pub fn form(&self, url: &str, fields: &[(&str, &str)]) -> RequestBuilder {
         self.request(Method::POST, url).header("content-type", FORM).body(query(fields))
     }
 }
 
 /// Sends a request. Redirects, throttling and server errors are errors; the caller interprets every other status.
-pub(super) fn send(request: RequestBuilder, effect: Effect) -> Reply<'static, Response> {
+pub fn send(request: RequestBuilder, effect: Effect) -> Reply<'static, Response> {
     Box::pin(async move {
         let (client, request) = request.build_split();
         let request = request.map_err(|_| {
@@ -102,10 +102,10 @@ pub(super) fn send(request: RequestBuilder, effect: Effect) -> Reply<'static, Re
 }
 
 /// A complete response.
-pub(super) struct Response {
-    pub(super) status: u16,
+pub struct Response {
+    pub status: u16,
     /// `Null` if the body is not JSON.
-    pub(super) body: Value,
+    pub body: Value,
     headers: HeaderMap,
     bytes: Zeroizing<Vec<u8>>,
     server: String,
@@ -114,26 +114,26 @@ pub(super) struct Response {
 }
 
 impl Response {
-    pub(super) fn is_success(&self) -> bool {
+    pub fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
     }
 
-    pub(super) fn header(&self, name: &str) -> Option<&str> {
+    pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
     }
 
-    pub(super) fn text(&self) -> &str {
+    pub fn text(&self) -> &str {
         std::str::from_utf8(&self.bytes).unwrap_or_default()
     }
 
     /// The text of the first XML element with this name. STS's tokens and codes contain nothing that XML escapes.
-    pub(super) fn element(&self, name: &str) -> Option<&str> {
+    pub fn element(&self, name: &str) -> Option<&str> {
         let (_, rest) = self.text().split_once(&format!("<{name}>"))?;
         Some(rest.split_once('<')?.0.trim())
     }
 
     /// The body of a success, or else the error that the status stands for. A web page with status 200 is no success.
-    pub(super) fn into_body(self) -> Result<Value, StoreError> {
+    pub fn into_body(self) -> Result<Value, StoreError> {
         let is_api = self.body.is_object();
         Err(match self.status {
             200..=299 if is_api || self.status == 204 => return Ok(self.body),
@@ -149,16 +149,16 @@ impl Response {
     }
 
     /// The body of a successful login.
-    pub(super) fn into_login(self) -> Result<Value, StoreError> {
+    pub fn into_login(self) -> Result<Value, StoreError> {
         if self.is_success() { self.into_body() } else { Err(self.refused_login()) }
     }
 
-    pub(super) fn refused_login(&self) -> StoreError {
+    pub fn refused_login(&self) -> StoreError {
         self.error(ErrorKind::Unauthenticated, "refused the login. Check the store's credential or the node's identity")
     }
 
     /// An error that ends with the server's own explanation.
-    pub(super) fn error(&self, kind: ErrorKind, what: &str) -> StoreError {
+    pub fn error(&self, kind: ErrorKind, what: &str) -> StoreError {
         let (server, status, explanation) = (&self.server, self.status, self.explanation());
         let separator = if explanation.is_empty() { "" } else { ": " };
         let message = format!("{server} {what} (HTTP {status}{separator}{explanation})");
@@ -166,7 +166,7 @@ impl Response {
     }
 
     /// The error message in any of the stores' formats. Other content is never quoted: it could be a value.
-    pub(super) fn explanation(&self) -> String {
+    pub fn explanation(&self) -> String {
         let body = &self.body;
         let listed = body["errors"].as_array().into_iter().flatten();
         let single = [&body["__type"], &body["error"], &body["error"]["message"], &body["error_description"]];
@@ -177,33 +177,33 @@ impl Response {
 }
 
 /// A string that a response must have.
-pub(super) fn required<'a>(object: &'a Value, field: &str) -> Result<&'a str, StoreError> {
+pub fn required<'a>(object: &'a Value, field: &str) -> Result<&'a str, StoreError> {
     object[field].as_str().filter(|text| !text.is_empty()).ok_or_else(|| StoreError::malformed(field))
 }
 
 /// The items of an array that may be absent.
-pub(super) fn items(array: &Value) -> &[Value] {
+pub fn items(array: &Value) -> &[Value] {
     array.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// A page token or link. An empty one is an absent one.
-pub(super) fn next_page(token: &Value) -> Option<String> {
+pub fn next_page(token: &Value) -> Option<String> {
     token.as_str().filter(|token| !token.is_empty()).map(str::to_owned)
 }
 
 /// A number that may be sent as a string.
-pub(super) fn integer(value: &Value) -> Option<u64> {
+pub fn integer(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_str()?.parse().ok())
 }
 
-pub(super) fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
-pub(super) fn query(fields: &[(&str, &str)]) -> String {
+pub fn query(fields: &[(&str, &str)]) -> String {
     fields.iter().map(|(name, value)| format!("{name}={}", escape(value))).collect::<Vec<_>>().join("&")
 }
 
-pub(super) fn sha256_hex(bytes: &[u8]) -> String {
+pub fn sha256_hex(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }

@@ -23,7 +23,7 @@ const GOOGLE_STORE_REASONS: &[&str] = &[
 ];
 
 /// The error for a response with status 403. It ends with the store's own reason.
-pub(super) fn classify(response: &Response) -> StoreError {
+pub fn classify(response: &Response) -> StoreError {
     let error = &response.body["error"];
     let code = error["innererror"]["code"].as_str().unwrap_or_default();
     let mut reasons = items(&error["details"]).iter().filter_map(|detail| detail["reason"].as_str());

@@ -4,14 +4,16 @@ use parking_lot::Mutex;
 use reqwest::{Method, Url};
 use zeroize::Zeroizing;
 
-use crate::stores::bearer::{TokenSource, read_token, request_token};
-use crate::stores::context::{Node, read_token_file};
-use crate::stores::http::{self, Effect, Http, query};
-use crate::stores::login::{Credential, missing_fields};
-use crate::stores::settings::is_identifier;
-use crate::stores::token_cache::Token;
-use crate::stores::{ErrorKind, Reply, StoreError, StoreSettings};
+use crate::context::{Node, read_token_file};
+use crate::credential::{Credential, missing_fields};
+use crate::http::{self, Effect, Http, query};
+use crate::options::is_identifier;
+use crate::token_cache::Token;
+use crate::token_source::{TokenSource, read_token, request_token};
+use crate::{ErrorKind, Options, Reply, StoreError};
 
+/// The version of Key Vault's API.
+pub const API_VERSION: &str = "api-version=7.6";
 /// The domain of Key Vault and the login host in each cloud. The first is the default.
 const CLOUDS: [(&str, &str); 3] = [
     ("vault.azure.net", "https://login.microsoftonline.com"),
@@ -23,7 +25,7 @@ const INSTANCE_ADDRESS: &str = "http://169.254.169.254";
 const UPDATE_S_MAX: i64 = 70;
 const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
-pub(super) struct Entra {
+pub struct Entra {
     /// `None`: the node's identity.
     client_secret: Option<Zeroizing<String>>,
     tenant: Option<String>,
@@ -37,7 +39,7 @@ pub(super) struct Entra {
 }
 
 impl Entra {
-    pub(super) fn new(settings: &StoreSettings, credential: Option<Credential>, node: Node) -> Result<Entra, StoreError> {
+    pub fn new(settings: &Options, credential: Option<Credential>, node: Node) -> Result<Entra, StoreError> {
         // The second names are those that `az ad sp create-for-rbac` prints.
         let lookup = |fields: [&str; 2], variable: &str| match &credential {
             Some(credential) => fields.iter().find_map(|field| credential.field(field)).map(str::to_owned),
@@ -64,7 +66,7 @@ impl Entra {
             tenant,
             client_id,
             authority,
-            vault_address: settings.address(),
+            vault_address: option("endpoint").unwrap_or_default(),
             updating_since_s: Mutex::default(),
             node,
         })
@@ -77,7 +79,7 @@ impl Entra {
         if let Some((domain, _)) = CLOUDS.into_iter().find(|(domain, _)| host.ends_with(domain)) {
             return Ok(domain.to_owned());
         }
-        let request = http.request(Method::GET, &format!("{}/secrets?{}", self.vault_address, super::API_VERSION));
+        let request = http.request(Method::GET, &format!("{}/secrets?{}", self.vault_address, API_VERSION));
         let named = match http::send(request, Effect::Reads).await {
             Ok(response) => response.header("www-authenticate").and_then(challenged_domain),
             // A gateway may redirect requests without a token.

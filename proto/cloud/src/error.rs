@@ -62,34 +62,40 @@ impl StoreError {
         StoreError { kind, message: message.into(), retry_after: None }
     }
 
-    pub(super) fn invalid(message: impl Into<String>) -> StoreError {
+    /// An error of the kind `Invalid`.
+    pub fn invalid(message: impl Into<String>) -> StoreError {
         StoreError::new(ErrorKind::Invalid, message)
     }
 
-    pub(super) fn misconfigured(message: impl Into<String>) -> StoreError {
+    /// An error of the kind `Misconfigured`.
+    pub fn misconfigured(message: impl Into<String>) -> StoreError {
         StoreError::new(ErrorKind::Misconfigured, message)
     }
 
-    pub(super) fn conflict(name: &str, expected: Option<&str>) -> StoreError {
+    /// The secret is not at the `expected` version.
+    pub fn conflict(name: &str, expected: Option<&str>) -> StoreError {
         let what = if expected.is_some() { "was changed or deleted in the store" } else { "already exists in the store" };
         StoreError::new(ErrorKind::Conflict, format!("{name} {what}"))
     }
 
-    pub(super) fn rotated_by_store(name: &str) -> StoreError {
+    /// The store itself changes this secret.
+    pub fn rotated_by_store(name: &str) -> StoreError {
         StoreError::invalid(format!("{name} is rotated or managed by the store, so Holdfast does not change it. Pull it instead"))
     }
 
-    pub(super) fn no_native_rotation() -> StoreError {
+    /// The store has no rotation.
+    pub fn no_native_rotation() -> StoreError {
         StoreError::invalid("this store cannot rotate secrets on request. Rotate the secret in Holdfast and push it")
     }
 
-    pub(super) fn malformed(what: &str) -> StoreError {
+    /// A response lacks `what`.
+    pub fn malformed(what: &str) -> StoreError {
         let message = format!("the response has no valid {what}. Check that the endpoint is the address of this kind of store");
         StoreError::new(ErrorKind::Unavailable, message)
     }
 
     /// For a step that follows a change: a temporary failure no longer means that nothing was written.
-    pub(super) fn after_change(mut self) -> StoreError {
+    pub fn after_change(mut self) -> StoreError {
         if matches!(self.kind, ErrorKind::Throttled | ErrorKind::Unavailable | ErrorKind::Unauthenticated | ErrorKind::Blocked) {
             self.kind = ErrorKind::UnknownOutcome;
         }
@@ -97,7 +103,7 @@ impl StoreError {
     }
 
     /// Removes a secret that the store may have quoted. Very short ones would match ordinary words.
-    pub(super) fn redact(mut self, secret: &str) -> StoreError {
+    pub fn redact(mut self, secret: &str) -> StoreError {
         if secret.len() >= 6 && self.message.contains(secret) {
             self.message = self.message.replace(secret, "[redacted]");
         }

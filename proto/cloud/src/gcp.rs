@@ -9,13 +9,13 @@ use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use crate::stores::bearer::{TokenSource, request_token};
-use crate::stores::context::{Node, read_token_file};
-use crate::stores::http::{self, Effect, Http, required};
-use crate::stores::login::{Credential, missing_fields};
-use crate::stores::settings::is_loopback;
-use crate::stores::token_cache::Token;
-use crate::stores::{Reply, StoreError, StoreSettings};
+use crate::context::{Node, read_token_file};
+use crate::credential::{Credential, missing_fields};
+use crate::http::{self, Effect, Http, required};
+use crate::options::is_loopback;
+use crate::token_cache::Token;
+use crate::token_source::{TokenSource, request_token};
+use crate::{Options, Reply, StoreError};
 
 const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
 const TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
@@ -24,15 +24,15 @@ const IMPERSONATION_URL: &str = "service_account_impersonation_url";
 const METADATA_HOST: &str = "metadata.google.internal";
 const LIFETIME_S: u64 = 3600;
 
-pub(super) struct OAuth {
+pub struct OAuth {
     /// `None`: the node's identity.
     credential: Option<Credential>,
-    settings: StoreSettings,
+    settings: Options,
     node: Node,
 }
 
 impl OAuth {
-    pub(super) fn new(settings: &StoreSettings, credential: Option<Credential>, node: Node) -> Result<OAuth, StoreError> {
+    pub fn new(settings: &Options, credential: Option<Credential>, node: Node) -> Result<OAuth, StoreError> {
         let oauth = OAuth { credential, settings: settings.clone(), node };
         if let Some(credential) = &oauth.credential {
             oauth.check_stored(credential)?;

@@ -14,21 +14,21 @@ const LIFETIME_S_MIN: u64 = 2;
 const LIFETIME_S_MAX: u64 = 24 * 60 * 60;
 
 /// A bearer token, or AWS credentials.
-pub(super) struct Token {
+pub struct Token {
     /// The token, or the secret access key.
-    pub(super) secret: Zeroizing<String>,
+    pub secret: Zeroizing<String>,
     /// AWS only.
-    pub(super) access_key_id: String,
+    pub access_key_id: String,
     /// AWS only; empty for long-term keys.
-    pub(super) session_token: Zeroizing<String>,
+    pub session_token: Zeroizing<String>,
     /// Google only: the project that is billed for requests.
-    pub(super) quota_project: Option<String>,
+    pub quota_project: Option<String>,
     refresh_at: Instant,
 }
 
 impl Token {
     /// `lifetime_s` is `None` if the token does not expire.
-    pub(super) fn new(secret: &str, lifetime_s: Option<u64>) -> Token {
+    pub fn new(secret: &str, lifetime_s: Option<u64>) -> Token {
         let lifetime = Duration::from_secs(lifetime_s.unwrap_or(LIFETIME_S_MAX).clamp(LIFETIME_S_MIN, LIFETIME_S_MAX));
         let (secret, refresh_at) = (Zeroizing::new(secret.to_owned()), Instant::now() + lifetime / 2);
         Token { secret, access_key_id: String::new(), session_token: Zeroizing::default(), quota_project: None, refresh_at }
@@ -38,11 +38,11 @@ impl Token {
 type Slot = OnceCell<Result<Arc<Token>, StoreError>>;
 
 #[derive(Default)]
-pub(super) struct TokenCache(Mutex<Arc<Slot>>);
+pub struct TokenCache(Mutex<Arc<Slot>>);
 
 impl TokenCache {
     /// The cached token, or else the result of `login`. A failure is shared only with the calls that waited for it.
-    pub(super) async fn token<'a>(&self, login: &(dyn Fn() -> Reply<'a, Token> + Sync)) -> Result<Arc<Token>, StoreError> {
+    pub async fn token<'a>(&self, login: &(dyn Fn() -> Reply<'a, Token> + Sync)) -> Result<Arc<Token>, StoreError> {
         let slot = {
             let mut slot = self.0.lock();
             if slot.get().is_some_and(|result| !result.as_ref().is_ok_and(|token| Instant::now() < token.refresh_at)) {
@@ -54,7 +54,7 @@ impl TokenCache {
     }
 
     /// Forgets a token that the store has refused, unless another call has replaced it already.
-    pub(super) fn discard(&self, refused: &Arc<Token>) {
+    pub fn discard(&self, refused: &Arc<Token>) {
         let mut slot = self.0.lock();
         if matches!(slot.get(), Some(Ok(token)) if Arc::ptr_eq(token, refused)) {
             *slot = Arc::default();

@@ -11,14 +11,14 @@ const PARTITIONS: [(&str, &str, &str); 7] = [
     ("us-isof-", "aws-iso-f", "csp.hci.ic.gov"),
 ];
 
-pub(in crate::stores) struct Partition {
-    pub(in crate::stores) name: &'static str,
-    pub(in crate::stores) dns_suffix: &'static str,
+pub struct Partition {
+    pub name: &'static str,
+    pub dns_suffix: &'static str,
 }
 
 impl Partition {
     /// Like the SDKs, takes an unknown region for a commercial one.
-    pub(in crate::stores) fn of(region: &str) -> Partition {
+    pub fn of(region: &str) -> Partition {
         let found = PARTITIONS.into_iter().find(|(start, ..)| region.starts_with(start));
         let (_, name, dns_suffix) = found.unwrap_or(("", "aws", "amazonaws.com"));
         Partition { name, dns_suffix }

@@ -1,0 +1,42 @@
+//! The credentials that a machine has in AWS, Azure and Google Cloud, and the HTTP client that obtains them.
+//!
+//! The hidden modules are for Holdfast's own store and KMS clients, and may change in any release.
+//!
+//! # This crate never
+//! follows a redirect, reaches a metadata service through a proxy, or writes a credential to a disk, a log or an error.
+
+#![forbid(unsafe_code)]
+
+#[doc(hidden)]
+pub mod aws;
+#[doc(hidden)]
+pub mod azure;
+#[doc(hidden)]
+pub mod context;
+#[doc(hidden)]
+pub mod credential;
+#[doc(hidden)]
+pub mod denial;
+mod error;
+#[doc(hidden)]
+pub mod gcp;
+#[doc(hidden)]
+pub mod http;
+pub mod http_client;
+mod limits;
+#[doc(hidden)]
+pub mod options;
+#[doc(hidden)]
+pub mod token_cache;
+#[doc(hidden)]
+pub mod token_source;
+
+use std::pin::Pin;
+
+pub use context::StoreContext;
+pub use error::{ErrorKind, StoreError};
+pub use limits::REQUEST_TIMEOUT;
+use options::Options;
+
+/// The reply of a server, on its way.
+pub type Reply<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
