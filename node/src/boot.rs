@@ -38,7 +38,6 @@ use node_core::seal::peers::Peers;
 use node_core::seal::unsealing::by_itself;
 use node_core::seal::{Custody, Rotation, SealDesk, Unsealed};
 use node_services::api::Services;
-use node_services::api::seal::SealService;
 use node_services::health::Health;
 use node_services::health::port::Board;
 use node_services::tasks::Managed;
@@ -207,7 +206,7 @@ impl Node {
         features.attach(&parts::for_features(&config, &health, &saving, &seal_desk));
         let client_address = client_listener.local_addr().map_err(failed("listen.client"))?;
         seal_desk.unsealed(local.custody.clone(), local.sealing.clone());
-        let (seal, to_flush) = (SealService { desk: seal_desk.clone(), door: Some(door.clone()) }, Arc::downgrade(&saving));
+        let (seal, to_flush) = (parts::seal_service(&config, &seal_desk, &door, &replica), Arc::downgrade(&saving));
         let services = Services { door, replica: replica.clone(), seal, rotation, saving, health: health.clone(), silence };
         let serving = Serving::new(services, &promoter, features, &config, Board::new(seal_desk, &config.node.zone));
         let (routes, Opened { wal, journal, index, materializer, stores, digests, .. }) = (serving.routes.clone(), opened);

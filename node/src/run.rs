@@ -20,6 +20,7 @@ use node_core::seal::{SealDesk, Unsealed};
 use node_core::status::Refused;
 use node_services::api::seal::SealService;
 use node_services::health::port::{self, Board};
+use node_services::member_list::MemberList;
 use proto::v1::seal_server::SealServer;
 use std::sync::Arc;
 use std::time::Duration;
@@ -371,10 +372,14 @@ impl SealedPort {
         let certificates = Arc::new(Certificates::load(&config.tls, config.node.id)?);
         let tls = certificates.client();
         let stop = CancellationToken::new();
-        let (watched, clock) = (board.clone(), desk.clock());
+        let (watched, clock, members) = (board.clone(), desk.clock(), MemberList::new(config, None));
         let routes = match board.fenced() {
             Some(_) => tonic::service::Routes::default(),
-            None => tonic::service::Routes::new(SealServer::new(SealService { desk: desk.clone(), door: None })),
+            None => tonic::service::Routes::new(SealServer::new(SealService {
+                desk: desk.clone(),
+                door: None,
+                members: members.clone(),
+            })),
         };
         let routes = routes.into_axum_router().fallback(move || {
             let words = if let Some(reason) = watched.fenced() {
@@ -390,7 +395,8 @@ impl SealedPort {
             let status = tonic::Status::from(Refused::Elsewhere(words.to_owned()));
             std::future::ready(status.into_http::<tonic::body::Body>())
         });
-        let serving = serve::sealed(own, tls, (routes.into(), board, clock), (config.ui, config.http.clone()), stop.clone());
+        let serving =
+            serve::sealed(own, tls, (routes.into(), board, clock, members), (config.ui, config.http.clone()), stop.clone());
         let serving = tokio::spawn(async move {
             // A node may stay sealed for longer than its certificate lasts.
             let served = tokio::select! {

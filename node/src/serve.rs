@@ -14,10 +14,12 @@ use node_services::api::Services;
 use node_services::api::seal::SealService;
 use node_services::connections::Doorway;
 use node_services::connections::calls::Received;
+use node_services::connections::forwarding::Forwarding;
 use node_services::connections::reverse_proxy::ReverseProxy;
 use node_services::files;
 use node_services::health::Health;
 use node_services::health::port::Board;
+use node_services::member_list::MemberList;
 use node_services::request::ServiceContext;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -97,6 +99,7 @@ pub(crate) async fn clients(
 ) -> Result<(), String> {
     let Serving { routes, door, features, health, board, connections_max, seal, vault: of_vault, replica } = serving;
     let inside = Inside::new(routes.clone(), Some(door.clone()));
+    let (members, member_tls) = (seal.members.clone(), tls.clone());
     let others = Vault::new(inside.clone(), door.clone(), seal, of_vault.unauthenticated_shares);
     let others = vault::running(others).merge(features.http_routes());
     let plain = http::running(inside, board, door.clone(), others);
@@ -108,6 +111,7 @@ pub(crate) async fn clients(
     let incoming = doorway.open(listener, tls, door.http.proxy_protocol_networks());
     let proxy = ReverseProxy::new(&door.http);
     let services = TimelineHeader { inner: Doors::new(routes, plain), engine: door.engine.clone() };
+    let services = Forwarding::new(services, members, member_tls, Some(&*door));
     let services = LeaderHint::new(Received::new(services, Some(door)), replica);
     let services = tower::ServiceExt::map_request(services, move |mut request: Request<Body>| {
         features.authenticate(request.headers_mut());
@@ -123,7 +127,7 @@ pub(crate) async fn clients(
 pub(crate) async fn sealed(
     listener: TcpListener,
     tls: Arc<ClientTls>,
-    (routes, board, clock): (Routes, Board, Arc<dyn Clock>),
+    (routes, board, clock, members): (Routes, Board, Arc<dyn Clock>, Arc<MemberList>),
     (ui, public): (UiConfig, HttpConfig),
     stop: CancellationToken,
 ) -> Result<(), String> {
@@ -137,8 +141,8 @@ pub(crate) async fn sealed(
     let routes = reflected(routes.add_service(health))?;
     let doorway = Arc::new(Doorway::of_strangers(files::room(SEALED_CONNECTIONS_MAX)));
     let closing = tokio::spawn(doorway.clone().close(stop.clone(), SEALED_DRAIN));
-    let incoming = doorway.open(listener, tls, public.proxy_protocol_networks());
-    let services = Received::new(Doors::new(routes, plain), None);
+    let incoming = doorway.open(listener, tls.clone(), public.proxy_protocol_networks());
+    let services = Received::new(Forwarding::new(Doors::new(routes, plain), members, tls, None), None);
     let proxy = ReverseProxy::new(&public);
     let services = tower::ServiceExt::map_request(services, move |request: Request<Body>| proxy.resolve(request));
     let served = server().serve_with_incoming_shutdown(services, incoming, stop.cancelled_owned()).await;

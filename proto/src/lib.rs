@@ -14,6 +14,9 @@ mod warnings;
 pub use timeline::{TIMELINE_METADATA, Timeline};
 pub use warnings::{WARNING_METADATA, warnings_in};
 
+/// The header with a node id: in a request, the member that must handle it; in the response, the one that did.
+pub const NODE_METADATA: &str = "holdfast-node";
+
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 

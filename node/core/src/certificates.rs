@@ -5,6 +5,7 @@
 
 mod alarms;
 mod clients;
+mod forwarding;
 mod member;
 mod public;
 pub(crate) mod renewal;
@@ -13,6 +14,7 @@ pub(crate) mod successors;
 mod verified;
 
 pub use alarms::{Left, REVOCATIONS, expires, outdated};
+pub use forwarding::FORWARDING_PROTOCOL;
 pub use member::member_tls;
 pub use public::PublicCertificate;
 pub use renewal::{CaStep, Renewal};
@@ -83,6 +85,7 @@ pub struct Lifetimes {
 /// What a node shows clients, and whose certificates they may show.
 pub struct ClientTls {
     current: ArcSwap<Shown>,
+    peer: Arc<PeerTls>,
 }
 
 struct Shown {
@@ -132,9 +135,9 @@ impl Certificates {
     pub fn load(files: &TlsConfig, id: u64) -> Result<Certificates, BootError> {
         let mut read = Read::new(files)?;
         let standing = read.select(today())?;
-        let peer = PeerTls::new(id, &read.peer).map_err(failed("certificates between nodes"))?;
-        let client = ClientTls { current: ArcSwap::from_pointee(read.shown()?) };
-        Ok(Certificates { files: files.clone(), peer: Arc::new(peer), client: Arc::new(client), standing: Mutex::new(standing) })
+        let peer = Arc::new(PeerTls::new(id, &read.peer).map_err(failed("certificates between nodes"))?);
+        let client = ClientTls { current: ArcSwap::from_pointee(read.shown()?), peer: peer.clone() };
+        Ok(Certificates { files: files.clone(), peer, client: Arc::new(client), standing: Mutex::new(standing) })
     }
 
     /// What is shown to other nodes.

@@ -68,6 +68,7 @@ impl Inside {
         Asker {
             inside: self.clone(),
             connection: request.extensions.get().cloned(),
+            forwarded: request.extensions.get().cloned(),
             shown: request.extensions.get().copied(),
             visitor: request.extensions.get().cloned(),
             token: header(&AUTHORIZATION),
@@ -90,6 +91,8 @@ impl Inside {
 pub(crate) struct Asker {
     inside: Inside,
     connection: Option<TlsConnectInfo<TcpConnectInfo>>,
+    /// Replaces `connection` if another member has forwarded the request.
+    forwarded: Option<TcpConnectInfo>,
     /// Its token, looked up already.
     shown: Option<Shown>,
     visitor: Option<Arc<Visitor>>,
@@ -132,7 +135,8 @@ impl Asker {
 
     /// The token that the caller shows, and where it comes from.
     pub(crate) fn introduction(&self) -> (Option<TokenHash>, Option<IpAddr>) {
-        let address = self.connection.as_ref().and_then(|connection| connection.get_ref().remote_addr());
+        let connection = self.connection.as_ref().map(TlsConnectInfo::get_ref).or(self.forwarded.as_ref());
+        let address = connection.and_then(TcpConnectInfo::remote_addr);
         (self.shown.and_then(|shown| shown.credential), address.map(|address| address.ip().to_canonical()))
     }
 
@@ -249,6 +253,9 @@ impl Service<Request<Body>> for Asker {
         }
         if let Some(connection) = self.connection.clone() {
             extensions.insert(connection);
+        }
+        if let Some(forwarded) = self.forwarded.clone() {
+            extensions.insert(forwarded);
         }
         if let Some(shown) = self.shown {
             extensions.insert(shown);

@@ -6,6 +6,7 @@
 
 mod answers;
 pub mod calls;
+pub mod forwarding;
 mod messages;
 mod pieces;
 mod plain;
@@ -93,6 +94,7 @@ pub struct Held {
 pub struct Introduction {
     pub(crate) tls: TlsConnectInfo<TcpConnectInfo>,
     pub(crate) visitor: Arc<Visitor>,
+    forwarder: Option<Arc<forwarding::Forwarder>>,
 }
 
 impl Doorway {
@@ -228,7 +230,7 @@ impl Doorway {
     ) -> Option<Connection> {
         let shaking = async {
             plain::turn_away(&mut stream).await?;
-            tls.acceptor().accept(stream).await
+            tls.accept(stream).await
         };
         let shaken = tokio::select! {
             shaken = tokio::time::timeout(HANDSHAKE, shaking) => shaken,
@@ -390,7 +392,8 @@ impl Connected for Connection {
         let mut tls = self.stream.connect_info();
         // A socket that was reset does not say any more where it came from, and what it sent before is still answered.
         tls.get_mut().remote_addr = Some(self.held.from);
-        Introduction { tls, visitor: self.held.visitor.clone() }
+        let forwarder = forwarding::Forwarder::of(self.stream.get_ref().1, &self.held.visitor);
+        Introduction { tls, visitor: self.held.visitor.clone(), forwarder }
     }
 }
 

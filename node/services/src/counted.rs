@@ -54,6 +54,7 @@ const METRICS: &[Metric] = &[
     counter("holdfast_throttled_total", "", "Requests refused by a rate limit"),
     counter("holdfast_refusals_unrecorded_total", "", "Refused unauthenticated requests that have no audit record of their own"),
     counter("holdfast_connections_refused_total", "", "Client connections refused at the connection limit"),
+    counter("holdfast_requests_forwarded_total", "outcome", "Requests for another member's client port: sent or unreachable"),
     counter("holdfast_handshakes_failed_total", "", "Connections of clients whose TLS handshake failed"),
     counter("holdfast_streams_refused_total", "", "Streams refused because too many were open"),
     histogram("holdfast_batch_decisions", "", "Requests per Raft log entry", &DECISIONS),

@@ -16,6 +16,7 @@ pub mod counted;
 pub mod files;
 pub mod health;
 pub(crate) mod leases;
+pub mod member_list;
 pub mod outgoing;
 pub mod pki;
 pub mod request;

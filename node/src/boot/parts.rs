@@ -22,11 +22,14 @@ use node_core::opening::{Local, Opened};
 use node_core::repair::peers::RepairPeers;
 use node_core::repair::service::repair_service;
 use node_core::repair::values::ValueRepair;
+use node_core::seal::SealDesk;
 use node_core::seal::kms::Keeper;
 use node_core::seal::peers::{Holdings, keys_service};
 use node_core::strangers::threads;
+use node_services::api::seal::SealService;
 use node_services::authn::Authn;
 use node_services::health::{Health, Watched};
+use node_services::member_list::MemberList;
 use node_services::outgoing::Outgoing;
 use node_services::pki::Lists;
 use node_services::request::ServiceContext;
@@ -202,13 +205,13 @@ pub(super) fn open_health(
     Arc::new(Health::new(watched, config))
 }
 
+/// The seal's service of an unsealed node.
+pub(super) fn seal_service(config: &Config, desk: &Arc<SealDesk>, door: &Arc<ServiceContext>, replica: &Replica) -> SealService {
+    SealService { desk: desk.clone(), door: Some(door.clone()), members: MemberList::new(config, Some(replica)) }
+}
+
 /// What features get once the rest of the node exists.
-pub(super) fn for_features(
-    config: &Config,
-    health: &Arc<Health>,
-    saving: &Arc<Saving>,
-    desk: &Arc<node_core::seal::SealDesk>,
-) -> NodeParts {
+pub(super) fn for_features(config: &Config, health: &Arc<Health>, saving: &Arc<Saving>, desk: &Arc<SealDesk>) -> NodeParts {
     let seal = std::path::absolute(&config.seal.file).unwrap_or_else(|_| config.seal.file.clone());
     let seal_directory = seal.parent().map(ToOwned::to_owned).unwrap_or_default();
     NodeParts {

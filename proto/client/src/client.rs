@@ -51,6 +51,8 @@ pub struct Client {
     /// How long an attempt may go on although `timeout` has passed; zero if it may not.
     attempt_timeout: Duration,
     request_id: Option<Uuid>,
+    /// The member that must handle every call.
+    target: Option<u64>,
     on_warning: Option<WarningHandler>,
     edit_observer: Option<Arc<dyn EditObserver>>,
 }
@@ -112,6 +114,7 @@ impl Client {
             timeout: config.timeout,
             attempt_timeout: Duration::ZERO,
             request_id: None,
+            target: None,
             on_warning: None,
             edit_observer: None,
         })
@@ -158,7 +161,14 @@ impl Client {
         Client { credentials: Credentials { timelines, ..self.credentials.clone() }, ..self.clone() }
     }
 
-    /// One client for each node, which asks that node alone.
+    /// The same client, whose calls are handled by member `id`: any other node forwards them. A node of an older release handles a call
+    /// itself, which is reported as [`Code::Unimplemented`].
+    #[must_use]
+    pub fn for_node(&self, id: u64) -> Client {
+        Client { target: Some(id), ..self.clone() }
+    }
+
+    /// One client for each address. A load balancer's address leads to several nodes: see [`for_node`](Client::for_node).
     #[must_use]
     pub fn each_node(&self) -> Vec<(String, Client)> {
         let alone = |node: &Node| {
@@ -180,7 +190,8 @@ impl Client {
     }
 
     fn service_of(&self, channel: Channel) -> Service {
-        InterceptedService::new(MapResponse::new(channel, retry::map_gateway_error as ResponseFilter), self.credentials.clone())
+        let credentials = Credentials { target: self.target, ..self.credentials.clone() };
+        InterceptedService::new(MapResponse::new(channel, retry::map_gateway_error as ResponseFilter), credentials)
     }
 
     /// Sends a message until it is answered, refused for good, or the time is up.
@@ -233,6 +244,9 @@ impl Client {
             let status = tokio::select! {
                 biased;
                 answered = tokio::time::timeout_at(answer_by, call.send(service, request)) => match answered {
+                    Ok(Ok(headers)) if self.target.is_some() && !headers.contains_key(proto::NODE_METADATA) => {
+                        Status::unimplemented("a node of an older release handled the request instead of forwarding it")
+                    }
                     Ok(Ok(headers)) => {
                         choice.answered(index, Hint::of(&headers, index, self.nodes.iter().map(|node| node.address.as_str())));
                         if let Some(handler) = &self.on_warning {
@@ -379,6 +393,7 @@ fn ascii(text: &str) -> MetadataValue<Ascii> {
 pub struct Credentials {
     bearer: Option<MetadataValue<Ascii>>,
     timelines: KnownTimelines,
+    target: Option<u64>,
 }
 
 impl Credentials {
@@ -389,7 +404,7 @@ impl Credentials {
             value.set_sensitive(true);
             Ok(value)
         });
-        Ok(Credentials { bearer: bearer.transpose()?, timelines })
+        Ok(Credentials { bearer: bearer.transpose()?, timelines, target: None })
     }
 }
 
@@ -400,6 +415,9 @@ impl Interceptor for Credentials {
         }
         if request.metadata().get(REQUEST_ID).is_none() {
             request.metadata_mut().insert(REQUEST_ID, ascii(&Uuid::now_v7().to_string()));
+        }
+        if let Some(id) = self.target {
+            request.metadata_mut().insert(proto::NODE_METADATA, id.into());
         }
         self.timelines.add_to(request.metadata_mut());
         Ok(request)

@@ -347,6 +347,8 @@ service! {
         init(InitRequest) -> InitResponse;
         /// Takes the seal file of a cluster.
         adopt(AdoptRequest) -> SealStatusResponse;
+        /// Lists the ids of the members, for [`Client::for_node`].
+        members(MembersRequest) -> MembersResponse;
         /// A new token that may everything, for whoever opens the seal.
         root_token(RootTokenRequest) -> RootTokenResponse;
         /// Gives a share, a passphrase or a key.

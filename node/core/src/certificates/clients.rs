@@ -168,7 +168,11 @@ mod tests {
         let verifier = clients.verifier().unwrap();
         let server = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions().unwrap();
         let server = server.with_client_cert_verifier(verifier.clone()).with_single_cert(vec![own], key).unwrap();
+        let own = rcgen::generate_simple_self_signed(["node-1".to_owned()]).unwrap();
+        let (cert_pem, key_pem) = (own.cert.pem().into_bytes(), own.signing_key.serialize_pem().into_bytes());
+        let own = super::super::PeerCredentials { ca_pem: cert_pem.clone(), cert_pem, key_pem };
         let node = ClientTls {
+            peer: Arc::new(super::super::PeerTls::new(1, &own).unwrap()),
             current: ArcSwap::from_pointee(Shown { config: Arc::new(server), clients: Some(verifier), authorities: Vec::new() }),
         };
         let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();

@@ -35,18 +35,18 @@ pub fn read(disk: &dyn Disk, data: &Path) -> io::Result<BTreeMap<u64, Member>> {
     if book.format == FORMAT { Ok(book.members) } else { Err(io::Error::other("unknown file format")) }
 }
 
+pub(crate) fn write(disk: &dyn Disk, data: &Path, members: BTreeMap<u64, Member>) -> io::Result<()> {
+    replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(&Book { format: FORMAT, members })?)
+}
+
 /// Writes the members down whenever they change. Never ends.
 pub async fn keep(disk: Arc<dyn Disk>, data: PathBuf, replica: Replica) {
     let mut written = read(&*disk, &data).unwrap_or_default();
     loop {
         let members: BTreeMap<u64, Member> = replica.members().into_iter().map(|(id, state)| (id, state.member)).collect();
         if !members.is_empty() && members != written {
-            let book = Book { format: FORMAT, members: members.clone() };
-            let (disk, path) = (disk.clone(), data.join(FILE));
-            let replaced = raft::offload(move || {
-                let json = serde_json::to_vec_pretty(&book)?;
-                replace(&*disk, &path, &json)
-            });
+            let (disk, data, new) = (disk.clone(), data.clone(), members.clone());
+            let replaced = raft::offload(move || write(&*disk, &data, new));
             match replaced.await.map_err(io::Error::other).and_then(|replaced| replaced) {
                 Ok(()) => written = members,
                 Err(error) => tracing::warn!(%error, "the addresses of the members could not be saved"),

@@ -17,6 +17,7 @@ use crate::certificates::Certificates;
 use crate::config::Config;
 use crate::kit::NodePlan;
 use crate::members::RingProof;
+use crate::repair::address_book;
 use crate::repair::peers::RepairPeers;
 use node_domain::State;
 use node_domain::recovery::{Recovered, RecoveryEvent, Timeline};
@@ -174,10 +175,12 @@ async fn go_on_alone(
         let others = options.others.iter().map(|other| other.id).collect();
         Attempt::write(disk, &config.node.data, &plan, others, None).map_err(failed("write the data directory"))?;
     }
-    let position = next_position(&position, id, members).map_err(failed("the position of the snapshot"))?;
+    let position = next_position(&position, id, members.clone()).map_err(failed("the position of the snapshot"))?;
     let (event, Plan { epoch, fork, carried_over, .. }) = (first_record(&report, state), plan);
     let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token: None, fork, carried_over };
     begin_over(&beginning, folded, aside, progress).map_err(failed("write the data directory"))?;
+    // While it is sealed, the node must not forward requests to its former cluster.
+    address_book::write(disk, &config.node.data, members).map_err(failed("write the data directory"))?;
     Ok(report)
 }
 

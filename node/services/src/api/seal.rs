@@ -1,5 +1,6 @@
 //! The service of a node's seal, in every phase.
 
+use crate::member_list::MemberList;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::sealing::new_token;
 use node_core::network::Network;
@@ -29,6 +30,7 @@ const RECORD_PATIENCE: Duration = Duration::from_secs(3);
 pub struct SealService {
     pub desk: Arc<SealDesk>,
     pub door: Option<Arc<ServiceContext>>,
+    pub members: Arc<MemberList>,
 }
 
 impl SealService {
@@ -63,6 +65,7 @@ served! {
         unseal(v1::UnsealRequest) -> v1::SealStatusResponse;
         seal(v1::SealRequest) -> v1::SealStatusResponse;
         root_token(v1::RootTokenRequest) -> v1::RootTokenResponse;
+        members(v1::MembersRequest) -> v1::MembersResponse;
     }
 }
 
@@ -74,6 +77,10 @@ impl SealService {
             answer.version = env!("CARGO_PKG_VERSION").to_owned();
         }
         Ok(answer)
+    }
+
+    async fn members(&self, call: Call<v1::MembersRequest>) -> Reply<v1::MembersResponse> {
+        Ok(self.members.report(&call.message.addresses, call.address).await)
     }
 
     async fn init(&self, call: Call<v1::InitRequest>) -> Reply<v1::InitResponse> {

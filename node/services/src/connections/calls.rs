@@ -80,7 +80,7 @@ impl Protocol {
     }
 
     /// An answer that says what `status` does.
-    fn refusal(self, status: &Status) -> Response<Body> {
+    pub(super) fn refusal(self, status: &Status) -> Response<Body> {
         if self == Protocol::Grpc { status.clone().into_http() } else { problem(status) }
     }
 }
@@ -140,12 +140,17 @@ where
             Protocol::Grpc => |answered| answered.map(in_pieces),
             Protocol::Http(_) => |answered| answered,
         };
-        let Some(Introduction { tls, visitor }) = request.extensions_mut().remove() else {
+        let Some(Introduction { tls, visitor, forwarder }) = request.extensions_mut().remove() else {
             return Either::Left(self.services.call(request).map(finish));
         };
         let address = tls.get_ref().remote_addr().map(|address| address.ip().to_canonical());
-        // What `Request::remote_addr` and `Request::peer_certs` look for.
-        request.extensions_mut().insert(tls);
+        // What `Request::remote_addr` and `Request::peer_certs` look for. A forwarding member's certificate is not the caller's.
+        if let Some(forwarder) = forwarder {
+            request.extensions_mut().insert(tls.get_ref().clone());
+            request.extensions_mut().insert(forwarder);
+        } else {
+            request.extensions_mut().insert(tls);
+        }
         if protocol != Protocol::Grpc {
             // Calls of the node's own services, which this request leads to, may make its caller known.
             request.extensions_mut().insert(visitor.clone());

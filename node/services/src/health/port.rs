@@ -1,7 +1,7 @@
 //! Health over plain HTTP, for load balancers, orchestrators and people: on a port of its own, and on the one for clients.
 //!
 //! `/health/live` is 200 unless a restart would help; `/health/ready` is 200 while the node answers requests; `/health` says everything, as
-//! JSON, and is 200 unless something fails. Where nothing else is said there is no port of its own.
+//! JSON, and is 200 if the node is ready and nothing fails. Where nothing else is said there is no port of its own.
 
 use super::{Grade, Health, Report, indicators, numbers};
 use crate::counted;
@@ -144,7 +144,7 @@ pub async fn serve(listener: TcpListener, board: Board, stop: CancellationToken)
 
 async fn whole(State(board): State<Board>) -> Response {
     let report = board.report().await;
-    let code = if report.status == Grade::Fail { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
+    let code = if report.status == Grade::Fail || !report.ready { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
     let text = serde_json::to_string(&report).unwrap_or_default();
     (code, [(CONTENT_TYPE, "application/json")], text).into_response()
 }

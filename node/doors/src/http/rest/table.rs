@@ -386,6 +386,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     put("/snapshots/names/{name}", "SnapshotNames.Put"),
     delete("/snapshots/names/{name}", "SnapshotNames.Delete"),
     get(SEAL, "Seal.Status"),
+    get("/seal/members", "Seal.Members"),
     post("/seal/init", "Seal.Init"),
     post("/seal/adopt", "Seal.Adopt"),
     post("/seal/unseal", "Seal.Unseal"),

@@ -1,0 +1,150 @@
+//! Forwards requests that are meant for another member, so that a load balancer's address reaches every node.
+//!
+//! A caller names a node id, never an address, and a request is forwarded at most once. The member that handles it checks the caller's
+//! token and records the caller's address, as for a direct request. See `ops/docs/develop/decisions/0058-an-address-is-not-a-node.md`.
+
+mod inbound;
+mod outbound;
+mod routes;
+
+pub(super) use inbound::{Forwarder, client_address};
+
+use super::calls::Protocol;
+use crate::member_list::MemberList;
+use crate::request::{ServiceContext, Shown};
+use futures::future::{BoxFuture, Either};
+use node_core::certificates::ClientTls;
+use node_core::members::RingProof;
+use node_core::network::network;
+use node_core::status::Refused;
+use node_core::strangers::HANDSHAKES;
+use node_core::strangers::shares::Shares;
+use outbound::Link;
+use parking_lot::Mutex;
+use routes::Route;
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use tokio::time::Instant;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::Service;
+use tonic::codegen::http::{HeaderName, Request, Response};
+use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
+
+const NODE: HeaderName = HeaderName::from_static(proto::NODE_METADATA);
+/// The caller's IP address. It is read only on a member's connection.
+const CLIENT: HeaderName = HeaderName::from_static("holdfast-client");
+/// Shows that the forwarding member holds the cluster's keyring. It is valid only on its own connection.
+const PROOF: HeaderName = HeaderName::from_static("holdfast-proof");
+/// Derives the challenge of that proof from the TLS session (RFC 5705).
+const PROOF_LABEL: &[u8] = b"EXPORTER-holdfast-forward-1";
+
+/// Passes each request to `inner` or to another member.
+#[derive(Clone)]
+pub struct Forwarding<S> {
+    inner: S,
+    node: Arc<Node>,
+}
+
+struct Node {
+    members: Arc<MemberList>,
+    tls: Arc<ClientTls>,
+    /// `None` on a node that is not unsealed.
+    keyring: Option<Arc<RingProof>>,
+    /// Each forwarded request costs a handshake, so unauthenticated clients are limited as for their own handshakes.
+    handshakes: Mutex<Shares>,
+}
+
+impl<S> Forwarding<S> {
+    pub fn new(inner: S, members: Arc<MemberList>, tls: Arc<ClientTls>, context: Option<&ServiceContext>) -> Forwarding<S> {
+        let keyring = context.map(|context| RingProof::new(&context.engine.sealing));
+        let handshakes = Mutex::new(Shares::new(HANDSHAKES, Instant::now()));
+        Forwarding { inner, node: Arc::new(Node { members, tls, keyring, handshakes }) }
+    }
+}
+
+impl<S> Service<Request<Body>> for Forwarding<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
+    S::Future: Send + 'static,
+{
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = Either<S::Future, BoxFuture<'static, Result<Response<Body>, Infallible>>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        let forwarder = request.extensions_mut().remove::<Arc<Forwarder>>();
+        let route = Route::of(&request);
+        if forwarder.is_none() && route == Route::Any {
+            return Either::Left(self.inner.call(request));
+        }
+        let (node, protocol, spare) = (self.node.clone(), Protocol::of(&request), self.inner.clone());
+        let mut inner = std::mem::replace(&mut self.inner, spare);
+        Either::Right(Box::pin(async move {
+            let link = match forwarder {
+                Some(forwarder) => forwarder.check(&node, &request).map(|()| None).map_err(Status::from),
+                None => node.link_for(route, &mut request).await,
+            };
+            let response = match link {
+                Ok(Some(link)) => link.send(request).await.map_err(Status::from),
+                Ok(None) => {
+                    let mut response = inner.call(request).await?;
+                    response.headers_mut().insert(NODE, node.members.own_id.into());
+                    Ok(response)
+                }
+                Err(status) => Err(status),
+            };
+            Ok::<_, Infallible>(response.unwrap_or_else(|status| protocol.refusal(&status)))
+        }))
+    }
+}
+
+impl Node {
+    /// A connection to the member that must handle the request, or `None` if this node does.
+    async fn link_for(&self, route: Route, request: &mut Request<Body>) -> Result<Option<Link>, Status> {
+        let is_authenticated = request.extensions().get::<Shown>().is_some_and(|shown| shown.is_known);
+        let target = match route {
+            Route::Named(id) => Some(id),
+            Route::Invalid => return Err(Status::invalid_argument("the header holdfast-node must be a node id, such as 2")),
+            Route::Leader => self.members.leader(),
+            Route::InPath(id) if is_authenticated => Some(id),
+            Route::InMessage if is_authenticated => routes::node_in_message(request).await?,
+            Route::Any | Route::InPath(_) | Route::InMessage => None,
+        };
+        let Some(id) = target.filter(|id| *id != self.members.own_id) else { return Ok(None) };
+        let connection = request.extensions().get::<TlsConnectInfo<TcpConnectInfo>>();
+        let client = connection.and_then(|connection| connection.get_ref().remote_addr()).map(|from| from.ip().to_canonical());
+        let client = client.ok_or_else(|| Status::internal("the request has no client address"))?;
+        match self.connect(id, client, is_authenticated).await {
+            Ok(link) => Ok(Some(link)),
+            // Nothing was sent. This node's own answer lets a client with several addresses find the right one.
+            Err(_) if route == Route::Leader => Ok(None),
+            Err(status) if status.code() == tonic::Code::Unimplemented && route != Route::Named(id) => Ok(None),
+            Err(status) => Err(status),
+        }
+    }
+
+    async fn connect(&self, id: u64, client: IpAddr, is_authenticated: bool) -> Result<Link, Status> {
+        let own = self.members.own_id;
+        let Some(member) = self.members.all().remove(&id) else {
+            return Err(Status::from(if self.members.is_current().await {
+                Refused::not_found(format!("node {id} is not a member"))
+            } else {
+                Refused::Elsewhere(format!("node {own} does not know node {id}, but its list of members may be outdated"))
+            }));
+        };
+        if !is_authenticated && self.handshakes.lock().take(Some(network(client)), 1.0, Instant::now()).is_err() {
+            return Err(Status::unavailable("too many unauthenticated requests for other nodes: try again in a moment"));
+        }
+        let link = Link::open(self, id, &member.client_address, client).await;
+        let outcome = if link.is_ok() { "sent" } else { "unreachable" };
+        metrics::counter!("holdfast_requests_forwarded_total", "outcome" => outcome).increment(1);
+        link.map_err(|error| outbound::not_connected(own, id, &error))
+    }
+}

@@ -1,0 +1,80 @@
+//! Which node must handle a request.
+
+use super::NODE;
+use http_body_util::Full;
+use prost::Message;
+use proto::v1;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::http::Request;
+
+/// A compression flag and a length precede each gRPC message.
+const GRPC_PREFIX_BYTES: usize = 5;
+const MEMBER_REQUEST_BYTES_MAX: usize = 1024;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Route {
+    Any,
+    /// The node in the header.
+    Named(u64),
+    /// The header is not a node id.
+    Invalid,
+    Leader,
+    /// The node that a REST request drains or resumes.
+    InPath(u64),
+    /// The same for gRPC: see [`node_in_message`].
+    InMessage,
+}
+
+impl Route {
+    pub(super) fn of(request: &Request<Body>) -> Route {
+        if let Some(value) = request.headers().get(NODE) {
+            return value.to_str().ok().and_then(|id| id.parse().ok()).map_or(Route::Invalid, Route::Named);
+        }
+        let path = request.uri().path();
+        let route = path.strip_prefix("/holdfast.v1.").map(of_grpc);
+        let route = route.or_else(|| path.strip_prefix("/api/v1/").map(of_rest));
+        route.or_else(|| path.strip_prefix("/v1/sys/").map(of_vault)).unwrap_or(Route::Any)
+    }
+}
+
+fn of_grpc(method: &str) -> Route {
+    match method.split_once('/') {
+        Some(("Cluster", "Status" | "Health" | "TriggerSnapshot")) => Route::Any,
+        Some(("Cluster", "Drain" | "Resume")) => Route::InMessage,
+        Some(("Cluster", _) | ("Keys", "RotateRoot" | "DropRoots" | "Rekey" | "ConfirmRekey")) => Route::Leader,
+        _ => Route::Any,
+    }
+}
+
+fn of_rest(path: &str) -> Route {
+    match segments(path) {
+        ["cluster", "members", id, "drain" | "resume"] => id.parse().map_or(Route::Any, Route::InPath),
+        ["cluster", "members" | "leader" | "switch", ..] | ["keys", "root" | "rekey", ..] => Route::Leader,
+        _ => Route::Any,
+    }
+}
+
+/// Any node could generate a root token, but all shares must arrive at the same one.
+fn of_vault(path: &str) -> Route {
+    match segments(path) {
+        ["generate-root" | "generate-root-token" | "rekey" | "rotate" | "step-down", ..]
+        | ["storage", "raft", "remove-peer", _] => Route::Leader,
+        _ => Route::Any,
+    }
+}
+
+fn segments(path: &str) -> [&str; 4] {
+    let mut segments = path.split('/');
+    std::array::from_fn(|_| segments.next().unwrap_or_default())
+}
+
+/// The node id in a `MemberRequest`. The body is put back, and a malformed one is left for the service to refuse.
+pub(super) async fn node_in_message(request: &mut Request<Body>) -> Result<Option<u64>, Status> {
+    let body = std::mem::replace(request.body_mut(), Body::empty());
+    let bytes = axum::body::to_bytes(axum::body::Body::new(body), MEMBER_REQUEST_BYTES_MAX).await;
+    let bytes = bytes.map_err(|error| Status::invalid_argument(format!("cannot read the request: {error}")))?;
+    let message = bytes.get(GRPC_PREFIX_BYTES..).and_then(|message| v1::MemberRequest::decode(message).ok());
+    *request.body_mut() = Body::new(Full::new(bytes));
+    Ok(message.map(|message| message.node_id))
+}
