@@ -24,6 +24,7 @@ mod input;
 mod journal;
 mod masking;
 mod node_files;
+mod nodes;
 mod numbers;
 mod output;
 mod platform;

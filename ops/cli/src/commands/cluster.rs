@@ -8,13 +8,14 @@ mod standby;
 use std::io::{self, Write};
 
 use clap::Subcommand;
-use proto_client::v1;
+use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
     commands::confirm,
     exit::{Doing, Exit, Failure},
     journal::hex,
+    nodes::{self, NodeName},
     numbers,
     output::table,
     settings::Session,
@@ -24,18 +25,26 @@ use crate::{
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Show the cluster's status as one node sees it; exits 7 if there is no leader.
-    #[command(after_help = "Only the leader knows each member's replication lag and which are unreachable: query it with --addr.
+    #[command(after_help = "Only the leader knows each member's replication lag and which are unreachable: query it with --node.
 
 Examples:
   holdfast cluster status
-  holdfast cluster status --addr https://10.0.0.2:7100
+  holdfast cluster status --node 2
   holdfast cluster status -o json")]
-    Status,
+    Status {
+        /// Id or address of the node to ask (default: any; behind a load balancer, the leader).
+        #[arg(long)]
+        node: Option<NodeName>,
+    },
     /// Show the health of every node; exits 7 if one is not serving or fails a check.
     #[command(after_help = "No token is needed. For monitoring, each node serves /health, and Prometheus metrics at /metrics.\n\
         Metrics need a token with the cluster capability, except on the port of the setting listen.health.\n\n\
         Examples:\n  holdfast cluster health\n  holdfast cluster health -o json")]
-    Health,
+    Health {
+        /// Id or address of the only node to check.
+        #[arg(long)]
+        node: Option<NodeName>,
+    },
     /// Add a new node as a learner, and create a single-use ticket (join token) for its files.
     Invite(invite::Invite),
     /// Fetch a new node's files with its ticket. Run it on that machine; no token or settings are needed.
@@ -114,23 +123,26 @@ Examples:
     #[command(after_help = "Clients switch to the other nodes. The node stays drained until `resume` or a restart.
 
 Examples:
-  holdfast cluster drain 2
-  holdfast cluster drain 2 --addr https://10.0.0.2:7100")]
+  holdfast cluster drain 2")]
     Drain {
-        /// The node id; the node's address must be in --addr or the profile.
+        /// The node id.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
     },
     /// Let a drained node accept requests again.
     #[command(after_help = "Examples:\n  holdfast cluster resume 2")]
     Resume {
-        /// The node id; the node's address must be in --addr or the profile.
+        /// The node id.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
     },
-    /// Write a local Raft snapshot on the responding node.
-    #[command(after_help = "Examples:\n  holdfast cluster raft-snapshot --addr https://10.0.0.2:7100")]
-    Snapshot,
+    /// Write a local Raft snapshot on one node.
+    #[command(after_help = "Examples:\n  holdfast cluster raft-snapshot --node 2")]
+    Snapshot {
+        /// Id or address of the node (default: any).
+        #[arg(long)]
+        node: Option<NodeName>,
+    },
 }
 
 impl Command {
@@ -138,8 +150,8 @@ impl Command {
         // Awaited where it is needed: whoever joins has no settings for it.
         let client = session.client();
         match self {
-            Command::Status => status(session).await,
-            Command::Health => health::run(session).await,
+            Command::Status { node } => status(session, node.as_ref()).await,
+            Command::Health { node } => health::run(session, node.as_ref()).await,
             Command::Invite(command) => command.run(session, false).await,
             Command::Standby(command) => command.run(session).await,
             Command::Rejoin(command) => command.run(session).await,
@@ -186,8 +198,9 @@ impl Command {
                 let answer = answer.doing(|| format!("resume node {node_id}"))?;
                 changed(session, &format!("node {node_id} accepts requests again"), node_id, &answer)
             }
-            Command::Snapshot => {
-                let answer = client.await?.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await;
+            Command::Snapshot { node } => {
+                let answer =
+                    client_for(session, node.as_ref()).await?.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await;
                 let answer = answer.doing(|| "create a snapshot".to_owned())?;
                 session.out.done(&json!({ "index": answer.index }), &format!("snapshot at index {}", answer.index))
             }
@@ -204,9 +217,24 @@ fn changed(session: &Session, sentence: &str, node_id: u64, answer: &v1::Members
     session.out.done(&document, &format!("{sentence}; the leader is node {}", answer.leader_id))
 }
 
-async fn status(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.cluster().status(v1::StatusRequest {}).await;
-    let status = answer.doing(|| "get the cluster status".to_owned())?;
+async fn client_for(session: &Session, node: Option<&NodeName>) -> Result<Client, Failure> {
+    match node {
+        Some(name) => nodes::named(session, name).await?.client().cloned(),
+        None => session.client().await,
+    }
+}
+
+async fn status(session: &Session, node: Option<&NodeName>) -> Result<(), Failure> {
+    let client = client_for(session, node).await?;
+    let mut status = client.cluster().status(v1::StatusRequest {}).await.doing(|| "get the cluster status".to_owned())?;
+    // A load balancer chooses any node, but only the leader knows which members are unreachable.
+    if let (None, [address]) = (node, session.addresses.as_slice())
+        && ![0, status.node_id].contains(&status.leader_id)
+        && nodes::member_at(&client, address).await.is_none()
+    {
+        let leader = client.for_node(status.leader_id).with_timeout(health::PATIENCE);
+        status = leader.cluster().status(v1::StatusRequest {}).await.unwrap_or(status);
+    }
     session.out.show(&document(&status), |out| people(out, &status))?;
     if status.leader_id != 0 {
         return Ok(());

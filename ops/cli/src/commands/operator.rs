@@ -10,6 +10,7 @@ mod unseal;
 use std::io::{self, Write};
 
 use clap::{ArgAction, Args, Subcommand};
+use futures::future::join_all;
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
@@ -17,6 +18,7 @@ use crate::{
     commands::confirm,
     exit::{Doing, Exit, Failure},
     journal::hex,
+    nodes::{self, Node, NodeName},
     output::table,
     settings::Session,
 };
@@ -39,27 +41,31 @@ pub(crate) enum Command {
     /// Unseal every node with a share, a passphrase or a key; prompts without echoing it.
     #[command(after_help = "Examples:
   holdfast operator unseal
-  holdfast operator unseal --node https://10.0.0.2:7100
+  holdfast operator unseal --node 2
   holdfast operator unseal --key-file ./seal.key
   holdfast operator unseal --reset")]
     Unseal(unseal::Unseal),
     /// Show the seal status of every node; exits 7 if one is sealed or unreachable.
     #[command(after_help = "Examples:\n  holdfast operator status\n  holdfast operator status -o json")]
-    Status,
+    Status {
+        /// Id or address of the only node to show.
+        #[arg(long)]
+        node: Option<NodeName>,
+    },
     /// Seal one node or all of them: they drop their keys and serve nothing until they are unsealed.
-    #[command(after_help = "Examples:\n  holdfast operator seal --node https://10.0.0.2:7100\n  holdfast operator seal --all")]
+    #[command(after_help = "Examples:\n  holdfast operator seal --node 2\n  holdfast operator seal --all")]
     Seal {
-        /// The address of the node.
+        /// Id or address of the node.
         #[arg(long, required_unless_present = "all")]
-        node: Option<String>,
-        /// Seal every node.
+        node: Option<NodeName>,
+        /// Seal every member, including standbys and read nodes.
         #[arg(long, conflicts_with = "node")]
         all: bool,
     },
     /// Send the cluster's seal file to a new node.
     #[command(after_help = "Examples:\n  holdfast operator adopt https://10.0.0.4:7100")]
     Adopt {
-        /// The address of the new node.
+        /// The address of the new node, or its id if it is a member already.
         node: String,
         /// The seal file, if it cannot be fetched from another node.
         #[arg(long, value_name = "PATH")]
@@ -124,8 +130,8 @@ impl Command {
         match self {
             Command::Init(wish) => init::init(session, wish).await,
             Command::Unseal(unseal) => unseal.run(session).await,
-            Command::Status => status(session).await,
-            Command::Seal { node, .. } => seal(session, node).await,
+            Command::Status { node } => status(session, node.as_ref()).await,
+            Command::Seal { node, .. } => seal(session, node.as_ref()).await,
             Command::Adopt { node, file, setup_code } => adopt(session, node, file, setup_code.as_deref()).await,
             Command::Rekey(rekey) => rekey.run(session).await,
             Command::Root(root) => root.run(session).await,
@@ -142,47 +148,31 @@ fn is_kms(kind: &str) -> bool {
 }
 
 /// What one node says, or why it says nothing.
-type Standing = (String, Result<v1::SealStatusResponse, Failure>);
+type Standing = (Node, Result<v1::SealStatusResponse, Failure>);
 
-/// The nodes of the settings, or the one that is named.
-async fn nodes(session: &Session, only: Option<&str>) -> Result<Vec<(String, Client)>, Failure> {
-    let nodes = session.client().await?.each_node();
-    let Some(only) = only else { return Ok(nodes) };
-    let known: Vec<String> = nodes.iter().map(|(address, _)| address.clone()).collect();
-    let found: Vec<_> =
-        nodes.into_iter().filter(|(address, _)| address.trim_end_matches('/') == only.trim_end_matches('/')).collect();
-    if found.is_empty() {
-        let why = format!("the configured nodes are {}", known.join(", "));
-        return Err(Failure::usage(
-            format!("{only} is not one of the configured nodes"),
-            why,
-            "name one of them, or give --addr",
-        ));
-    }
-    Ok(found)
+async fn standings(nodes: &[Node]) -> Vec<Standing> {
+    join_all(nodes.iter().map(|node| async move { (node.clone(), seal_status(node).await) })).await
 }
 
-async fn standings(nodes: &[(String, Client)]) -> Vec<Standing> {
-    let asked = nodes.iter().map(|(address, client)| async move {
-        let answer = client.with_timeout(PATIENCE).seal().status(v1::SealStatusRequest {}).await;
-        (address.clone(), answer.doing(|| format!("get the seal status of {address}")))
-    });
-    futures::future::join_all(asked).await
+async fn seal_status(node: &Node) -> Result<v1::SealStatusResponse, Failure> {
+    let answer = node.client()?.with_timeout(PATIENCE).seal().status(v1::SealStatusRequest {}).await;
+    let status = answer.doing(|| format!("get the seal status of {node}"))?;
+    node.check_answered_by(status.node_id).map(|()| status)
 }
 
-async fn status(session: &Session) -> Result<(), Failure> {
-    let nodes = nodes(session, None).await?;
-    let standings = standings(&nodes).await;
+async fn status(session: &Session, only: Option<&NodeName>) -> Result<(), Failure> {
+    let standings = standings(&nodes::selected(session, only).await?).await;
     show(session, &standings)?;
-    let is_unsealed = |(_, standing): &Standing| standing.as_ref().is_ok_and(|status| status.phase == "unsealed");
-    if let Some(at) = standings.iter().position(is_unsealed) {
-        advise(session, &nodes[at].1).await;
+    let (unsealed, others): (Vec<&Standing>, Vec<&Standing>) =
+        standings.iter().partition(|(_, standing)| standing.as_ref().is_ok_and(|status| status.phase == "unsealed"));
+    if let Some((node, _)) = unsealed.first() {
+        advise(session, node.client()?).await;
     }
-    let sealed = standings.iter().filter(|standing| !is_unsealed(standing)).count();
-    if sealed == 0 {
+    if others.is_empty() {
         return Ok(());
     }
-    let why = format!("{sealed} of {} nodes are not unsealed", standings.len());
+    let names = nodes::names(others.iter().map(|(node, _)| node));
+    let why = format!("{} of {} nodes are not unsealed: {names}", others.len(), standings.len());
     Err(Failure::new(Exit::Unavailable, "not every node is serving requests", why)
         .next("run holdfast operator unseal, or holdfast operator init on a new cluster"))
 }
@@ -196,13 +186,13 @@ async fn advise(session: &Session, node: &Client) {
 }
 
 fn show(session: &Session, standings: &[Standing]) -> Result<(), Failure> {
-    let documents: Vec<Value> = standings.iter().map(|(address, standing)| document(address, standing)).collect();
+    let documents: Vec<Value> = standings.iter().map(|(node, standing)| document(node, standing)).collect();
     session.out.show(&json!({ "nodes": documents }), |out| people(out, standings))
 }
 
 fn people(out: &mut dyn Write, standings: &[Standing]) -> io::Result<()> {
-    let row = |(address, standing): &Standing| match standing {
-        Ok(status) => {
+    let row = |(node, standing): &Standing| match (node.columns(), standing) {
+        ((id, address), Ok(status)) => {
             let shares = match (status.shares, status.phase.as_str()) {
                 (0, _) => String::new(),
                 (shares, "sealed") => format!("{} given, {} of {shares} needed", status.progress, status.threshold),
@@ -215,41 +205,21 @@ fn people(out: &mut dyn Write, standings: &[Standing]) -> io::Result<()> {
                 if status.trouble.is_empty() { status.phase.clone() } else { format!("{}: {}", status.phase, status.trouble) };
             let kind = [std::slice::from_ref(&status.kind), status.additional_kinds.as_slice()].concat().join("+");
             let set = status.set_id.clone();
-            [
-                status.node_id.to_string(),
-                address.clone(),
-                phase,
-                kind,
-                shares,
-                set,
-                generation,
-                roots.join(" "),
-                memory.to_owned(),
-            ]
+            [id, address, phase, kind, shares, set, generation, roots.join(" "), memory.to_owned()]
         }
-        Err(failure) => {
+        ((id, address), Err(failure)) => {
             let none = String::new;
-            [
-                none(),
-                address.clone(),
-                format!("does not answer: {}", failure.why()),
-                none(),
-                none(),
-                none(),
-                none(),
-                none(),
-                none(),
-            ]
+            [id, address, format!("does not answer: {}", failure.why()), none(), none(), none(), none(), none(), none()]
         }
     };
     let titles = ["NODE", "ADDRESS", "PHASE", "KIND", "SHARES", "SET", "GENERATION", "ROOT KEYS", "MEMORY"];
     table::rows(out, &titles, standings.iter().map(row))
 }
 
-fn document(address: &str, standing: &Result<v1::SealStatusResponse, Failure>) -> Value {
+fn document(node: &Node, standing: &Result<v1::SealStatusResponse, Failure>) -> Value {
     match standing {
         Ok(status) => json!({
-            "address": address,
+            "address": node.address,
             "node_id": status.node_id,
             "phase": status.phase,
             "kind": status.kind,
@@ -267,34 +237,36 @@ fn document(address: &str, standing: &Result<v1::SealStatusResponse, Failure>) -
             "trouble": status.trouble,
             "version": status.version,
         }),
-        Err(failure) => json!({ "address": address, "phase": "unknown", "trouble": failure.why() }),
+        Err(failure) => json!({ "address": node.address, "node_id": node.id, "phase": "unknown", "trouble": failure.why() }),
     }
 }
 
-async fn seal(session: &Session, only: Option<String>) -> Result<(), Failure> {
-    let nodes = nodes(session, only.as_deref()).await?;
-    let which = only.as_deref().unwrap_or("every node");
-    confirm(session, &format!("Seal {which}? It serves nothing until it is unsealed."))?;
-    let (mut sealed, mut failed) = (Vec::new(), Vec::new());
-    for (address, client) in &nodes {
-        // One that fails is no reason to leave the others open.
-        match client.seal().seal(v1::SealRequest {}).await.doing(|| format!("seal {address}")) {
-            Ok(_) => sealed.push(address.as_str()),
-            Err(failure) => failed.push((address.as_str(), failure)),
-        }
-    }
-    if only.is_none() {
-        // Listing the members needs a quorum and another capability, and sealing must work without either.
-        session
-            .out
-            .note("this seals only the configured addresses: if the cluster has read nodes, stop them, or they keep their keys");
-    }
-    let summary = format!("{} of {} nodes are sealed", sealed.len(), nodes.len());
-    let Some((address, failure)) = failed.into_iter().next() else {
-        return session.out.done(&json!({ "sealed": sealed }), &summary);
+async fn seal(session: &Session, only: Option<&NodeName>) -> Result<(), Failure> {
+    let (nodes, is_complete) = match only {
+        Some(name) => (vec![nodes::named(session, name).await?], Ok(())),
+        None => nodes::all(session).await?,
     };
-    Err(Failure::new(failure.exit, format!("{summary}; {address} is not"), failure.why().to_owned())
-        .next("run holdfast operator status, then holdfast operator seal --node for each remaining node"))
+    let names = nodes::names(&nodes);
+    confirm(session, &format!("Seal {names}? A sealed node serves nothing until it is unsealed."))?;
+    // All at once: without a quorum, a load balancer takes the remaining nodes out of its pool.
+    let outcomes = join_all(nodes.iter().map(seal_node)).await;
+    let failed: Vec<(&Node, Failure)> =
+        nodes.iter().zip(outcomes).filter_map(|(node, outcome)| Some((node, outcome.err()?))).collect();
+    let summary = format!("{} of {} nodes are sealed", nodes.len() - failed.len(), nodes.len());
+    if let Some((_, failure)) = failed.first() {
+        let missed = nodes::names(failed.iter().map(|(node, _)| *node));
+        return Err(Failure::new(failure.exit, format!("{summary}; missed {missed}"), failure.why())
+            .next("run holdfast operator status, then seal each remaining node with --node, or stop its process"));
+    }
+    is_complete.inspect_err(|_| session.out.note(&format!("sealed {names}")))?;
+    let (addresses, ids): (Vec<_>, Vec<_>) = nodes.iter().map(|node| (&node.address, node.id)).unzip();
+    let sentence = if only.is_some() { format!("{names} is sealed") } else { summary };
+    session.out.done(&json!({ "sealed": addresses, "node_ids": ids }), &sentence)
+}
+
+async fn seal_node(node: &Node) -> Result<(), Failure> {
+    let status = node.client()?.seal().seal(v1::SealRequest {}).await.doing(|| format!("seal {node}"))?;
+    node.check_answered_by(status.node_id)
 }
 
 async fn adopt(
@@ -314,13 +286,16 @@ async fn adopt(
             answer.doing(|| "fetch the seal file".to_owned())?.seal_file
         }
     };
-    let new = session.client_of(std::slice::from_ref(&node)).await?;
+    let (new, name) = match crate::numbers::id(&node) {
+        Ok(id) => (nodes::named(session, &NodeName::Id(id)).await?.client()?.clone(), format!("node {id}")),
+        Err(_) => (session.client_of(std::slice::from_ref(&node)).await?, node.clone()),
+    };
     let request = v1::AdoptRequest { seal_file, setup_code };
-    let answer = new.seal().adopt(request).await.doing(|| format!("send the seal file to {node}"));
+    let answer = new.seal().adopt(request).await.doing(|| format!("send the seal file to {name}"));
     let answer = answer.map_err(secrets::about_setup_code)?;
     session.out.done(
         &json!({ "node": node, "generation": answer.generation, "phase": answer.phase }),
-        &format!("{node} has generation {} of the seal file and is {}: unseal it", answer.generation, answer.phase),
+        &format!("{name} has generation {} of the seal file and is {}: unseal it", answer.generation, answer.phase),
     )
 }
 

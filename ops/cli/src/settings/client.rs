@@ -22,6 +22,11 @@ impl Session {
         self.client_of(&self.addresses).await
     }
 
+    /// Whether the addresses come from `--addr` or its variable, not from a profile.
+    pub(crate) fn has_address_flag(&self) -> bool {
+        !self.given.addr.is_empty()
+    }
+
     /// A client for calls whose work grows with the stored data.
     pub(crate) async fn client_for_long_calls(&self) -> Result<Client, Failure> {
         let client = self.client().await?;

@@ -19,6 +19,7 @@ use crate::{
         bundle::{Header, Writer},
         hex,
     },
+    nodes,
     output::time,
     settings::Session,
 };
@@ -82,7 +83,7 @@ pub(super) async fn one_node(client: &Client) -> Result<(String, Client, Head), 
     let mut failed = None;
     for (address, node) in client.each_node() {
         match head(&node).await {
-            Ok(head) => return Ok((address, node, head)),
+            Ok(head) => return Ok((address, nodes::pinned(node, head.message.node_id).await, head)),
             Err(failure) if failure.exit == Exit::Unavailable => failed = Some(failure),
             Err(failure) => return Err(failure),
         }

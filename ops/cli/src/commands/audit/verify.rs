@@ -24,6 +24,7 @@ use crate::{
         hex, unhex,
         verify::{End, FINDINGS_MAX, Verdict, Verifier},
     },
+    nodes::{self, Node},
     settings::Session,
 };
 
@@ -48,7 +49,7 @@ pub(crate) struct Verify {
     /// Verify an exported bundle offline, instead of the cluster.
     #[arg(long, value_name = "FILE", conflicts_with = "all_nodes")]
     bundle: Option<PathBuf>,
-    /// Verify every node in --addr, and check that their chains match.
+    /// Verify every member, and check that their chains match.
     #[arg(long)]
     all_nodes: bool,
     /// First record to export (default: the oldest that the node holds).
@@ -104,6 +105,11 @@ struct Report {
     verdict: Verdict,
 }
 
+async fn head_of(node: &Node) -> Result<Head, Failure> {
+    let head = head(node.client()?).await?;
+    node.check_answered_by(head.message.node_id).map(|()| head)
+}
+
 impl Verify {
     pub(super) fn is_offline(&self) -> bool {
         self.signed.is_given()
@@ -117,11 +123,10 @@ impl Verify {
             let report = self.bundle(path)?;
             return conclude(session, &[report], None);
         }
-        let client = session.client().await?;
         if self.all_nodes {
-            return self.all_nodes(session, &client).await;
+            return self.all_nodes(session).await;
         }
-        let (address, node, head) = one_node(&client).await?;
+        let (address, node, head) = one_node(&session.client().await?).await?;
         let report = self.node(session, &address, &node, &head, None).await?;
         conclude(session, &[report], None)
     }
@@ -145,32 +150,27 @@ impl Verify {
         Ok(Report { source: name, unit: Unit::Byte, first_seq, unanchored, archived: 0, verdict })
     }
 
-    async fn all_nodes(&self, session: &Session, client: &Client) -> Result<(), Failure> {
-        let mut heads = Vec::new();
-        let mut absent = Vec::new();
-        for (address, node) in client.each_node() {
-            match head(&node).await {
-                Ok(head) => heads.push((address, node, head)),
-                Err(failure) => absent.push(failure),
+    async fn all_nodes(&self, session: &Session) -> Result<(), Failure> {
+        let (nodes, is_complete) = nodes::all(session).await?;
+        let (mut heads, mut absent) = (Vec::new(), Vec::new());
+        for node in &nodes {
+            match head_of(node).await {
+                Ok(head) => heads.push((node, head)),
+                Err(failure) => absent.push((node, failure)),
             }
         }
-        let Some(common) = heads.iter().map(|(_, _, head)| head.message.seq).min() else {
-            return Err(absent
-                .pop()
-                .unwrap_or_else(|| Failure::usage("no node address was given", "--addr is empty", "give --addr")));
+        let Some(common) = heads.iter().map(|(_, head)| head.message.seq).min() else {
+            return absent.pop().map_or(is_complete, |(_, failure)| Err(failure));
         };
         let mut reports = Vec::new();
-        for (address, node, head) in &heads {
-            reports.push(self.node(session, address, node, head, Some(common)).await?);
+        for (node, head) in &heads {
+            reports.push(self.node(session, &node.address, node.client()?, head, Some(common)).await?);
         }
         conclude(session, &reports, Some(common))?;
-        match absent.into_iter().next() {
-            None => Ok(()),
-            Some(first) => {
-                let what = format!("verified {} of {} nodes", heads.len(), client.each_node().len());
-                Err(Failure::new(Exit::Partial, what, first.why()).next("verify the others when they answer"))
-            }
-        }
+        let Some((_, first)) = absent.first() else { return is_complete };
+        let missed = nodes::names(absent.iter().map(|(node, _)| *node));
+        let what = format!("verified {} of {} nodes; missed {missed}", heads.len(), nodes.len());
+        Err(Failure::new(Exit::Partial, what, first.why()).next("verify the others when they answer"))
     }
 
     /// Verifies one node to its own head, and remembers the link at `common`.

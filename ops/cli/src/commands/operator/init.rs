@@ -9,10 +9,11 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::json;
 
-use super::{Seal, Standing, nodes, secrets, standings};
+use super::{Seal, Standing, secrets, standings};
 use crate::{
     commands::token::new_private_file,
     exit::{Doing, Exit, Failure},
+    nodes,
     settings::Session,
 };
 
@@ -27,8 +28,8 @@ pub(crate) struct Init {
 }
 
 pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> Result<(), Failure> {
-    let nodes = nodes(session, None).await?;
-    let Some(((first, client), others)) = nodes.split_first() else {
+    let nodes = nodes::selected(session, None).await?;
+    let Some((first, others)) = nodes.split_first() else {
         return Err(Failure::usage("no node address is known", "none is configured", "give --addr for every node"));
     };
     check_uninitialized(&standings(&nodes).await)?;
@@ -44,13 +45,13 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
         additional_kms: seal.kms.iter().skip(1).cloned().collect(),
         setup_code: String::clone(&setup_code),
     };
-    let made = client.seal().init(request).await.doing(|| format!("initialize the cluster on {first}"));
+    let made = first.client()?.seal().init(request).await.doing(|| format!("initialize the cluster on {first}"));
     let made = made.map_err(secrets::about_setup_code)?;
     if let Some(file) = key_file {
         file.write(&made.key_file)?;
     }
     // Shown before anything else can fail: it is in no other place.
-    session.out.show(&json!({ "shares": made.shares, "root_token": made.root_token, "initialized": first }), |out| {
+    session.out.show(&json!({ "shares": made.shares, "root_token": made.root_token, "initialized": first.address }), |out| {
         for (at, share) in made.shares.iter().enumerate() {
             writeln!(out, "Share {}: {share}", at + 1)?;
         }
@@ -68,14 +69,16 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
         session.out.warn("the nodes run a release that supports one seal, and use only the first KMS key");
     }
     let request = v1::AdoptRequest { seal_file: made.seal_file, setup_code: String::clone(&setup_code) };
-    for (address, client) in others {
-        let adopted = client.seal().adopt(request.clone()).await.doing(|| format!("send the seal file to {address}"));
+    for node in others {
+        let adopted = node.client()?.seal().adopt(request.clone()).await.doing(|| format!("send the seal file to {node}"));
         if let Err(failure) = adopted {
             // Without it the other nodes could not join.
             let place = format!("holdfast-seal-{}.json", storage_crypto::hex::encode(&made.cluster_id));
             new_private_file(Path::new(&place))?.write_all(&request.seal_file)?;
-            return Err(failure
-                .next(format!("run holdfast operator adopt {address} --file {place}, and the same for the remaining nodes")));
+            let name = node.id.map_or_else(|| node.address.clone(), |id| id.to_string());
+            return Err(
+                failure.next(format!("run holdfast operator adopt {name} --file {place}, and the same for the remaining nodes"))
+            );
         }
     }
     Ok(())
@@ -83,11 +86,11 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
 
 /// Before any key is made: a node that is missing now would miss the seal file.
 fn check_uninitialized(standings: &[Standing]) -> Result<(), Failure> {
-    for (address, standing) in standings {
+    for (node, standing) in standings {
         let why = match standing {
             Ok(status) if status.phase == "uninitialized" => continue,
-            Ok(status) => format!("{address} is {}", status.phase),
-            Err(failure) => format!("{address}: {}", failure.why()),
+            Ok(status) => format!("{node} is {}", status.phase),
+            Err(failure) => format!("{node}: {}", failure.why()),
         };
         let next = "start every node of a kit created with `holdfastd kit --seal none`, and try again";
         return Err(

@@ -4,13 +4,14 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use proto_client::{Client, v1};
+use proto_client::v1;
 use zeroize::Zeroizing;
 
-use super::{Standing, nodes, secrets, show, standings};
+use super::{Standing, secrets, show, standings};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{Doing, Exit, Failure},
     input,
+    nodes::{self, Node, NodeName},
     settings::Session,
 };
 
@@ -21,9 +22,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(200);
 /// Unseals.
 #[derive(Args)]
 pub(crate) struct Unseal {
-    /// Unseal only this node.
+    /// Id or address of the only node to unseal.
     #[arg(long)]
-    node: Option<String>,
+    node: Option<NodeName>,
     /// The key file, for nodes that cannot read their own.
     #[arg(long, value_name = "PATH")]
     key_file: Option<PathBuf>,
@@ -37,23 +38,21 @@ pub(crate) struct Unseal {
 
 impl Unseal {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let nodes = nodes(session, self.node.as_deref()).await?;
+        let nodes = nodes::selected(session, self.node.as_ref()).await?;
         let before = standings(&nodes).await;
-        let sealed: Vec<(String, Client)> = nodes
-            .iter()
-            .zip(&before)
-            .filter(|(_, (_, standing))| standing.as_ref().is_ok_and(|status| status.phase == "sealed"))
-            .map(|(node, _)| node.clone())
-            .collect();
+        let sealed = before.iter().filter(|(_, standing)| standing.as_ref().is_ok_and(|status| status.phase == "sealed"));
+        let sealed: Vec<&Node> = sealed.map(|(node, _)| node).collect();
         if sealed.is_empty() {
-            return show(session, &before);
+            show(session, &before)?;
+            return check_reached(&before);
         }
         let request = self.request(&before)?;
         let (mut asked, mut refused) = (Vec::new(), None);
-        for (address, client) in &sealed {
-            match client.seal().unseal(request.clone()).await.doing(|| format!("unseal {address}")) {
-                Ok(_) if request.service => asked.push(address.as_str()),
-                Ok(_) => {}
+        for node in sealed {
+            let answer = node.client()?.seal().unseal(request.clone()).await.doing(|| format!("unseal {node}"));
+            match answer.and_then(|status| node.check_answered_by(status.node_id)) {
+                Ok(()) if request.service => asked.push(node.id),
+                Ok(()) => {}
                 Err(failure) => {
                     refused.get_or_insert(failure);
                 }
@@ -61,7 +60,7 @@ impl Unseal {
         }
         let after = settled(&nodes, &asked).await;
         show(session, &after)?;
-        refused.map_or(Ok(()), Err)
+        refused.map_or_else(|| check_reached(&before), Err)
     }
 
     /// What to give, by the kind of the first sealed node: the nodes of a cluster have one seal.
@@ -94,15 +93,22 @@ impl Unseal {
     }
 }
 
+fn check_reached(standings: &[Standing]) -> Result<(), Failure> {
+    let Some(failure) = standings.iter().find_map(|(_, standing)| standing.as_ref().err()) else { return Ok(()) };
+    let missed = nodes::names(standings.iter().filter(|(_, standing)| standing.is_err()).map(|(node, _)| node));
+    Err(Failure::new(Exit::Unavailable, format!("cannot reach {missed}"), failure.why())
+        .next("the other nodes are not affected; unseal each missing node with --node when it is running"))
+}
+
 /// Where the nodes stand once none of them is between two phases, nor waits for an answer of the service that it was to ask.
-async fn settled(nodes: &[(String, Client)], asked: &[&str]) -> Vec<Standing> {
+async fn settled(nodes: &[Node], asked: &[Option<u64>]) -> Vec<Standing> {
     let deadline = Instant::now() + STARTING;
     loop {
         let now = standings(nodes).await;
-        let between = now.iter().any(|(address, standing)| {
+        let between = now.iter().any(|(node, standing)| {
             standing.as_ref().is_ok_and(|status| match status.phase.as_str() {
                 "unsealing" => true,
-                "sealed" => asked.contains(&address.as_str()) && status.trouble.is_empty(),
+                "sealed" => asked.contains(&node.id) && status.trouble.is_empty(),
                 _ => false,
             })
         });

@@ -1,0 +1,154 @@
+//! The nodes that a command acts on. An address may be a load balancer's, so nodes are counted by id, and reached through any other node.
+
+mod survey;
+
+use std::{convert::Infallible, fmt, str::FromStr};
+
+use proto_client::{Client, ClientError, v1};
+
+use self::survey::Survey;
+use crate::{
+    exit::{Exit, Failure},
+    numbers,
+    settings::Session,
+};
+
+/// The value of `--node`.
+#[derive(Clone)]
+pub(crate) enum NodeName {
+    Id(u64),
+    Address(String),
+}
+
+impl FromStr for NodeName {
+    type Err = Infallible;
+
+    fn from_str(text: &str) -> Result<NodeName, Infallible> {
+        Ok(numbers::id(text).map_or_else(|_| NodeName::Address(text.to_owned()), NodeName::Id))
+    }
+}
+
+/// A member, or a configured address at which no node could be identified.
+#[derive(Clone)]
+pub(crate) struct Node {
+    pub(crate) id: Option<u64>,
+    /// The configured address by which it is reached.
+    pub(crate) address: String,
+    has_own_address: bool,
+    client: Result<Client, ClientError>,
+}
+
+impl Node {
+    /// A client whose calls go to this node.
+    pub(crate) fn client(&self) -> Result<&Client, Failure> {
+        self.client.as_ref().map_err(|error| Failure::of_call(&format!("reach {self}"), error))
+    }
+
+    /// Nodes of older releases do not forward, so behind a load balancer any of them may have answered.
+    pub(crate) fn check_answered_by(&self, id: u64) -> Result<(), Failure> {
+        if self.id == Some(id) {
+            return Ok(());
+        }
+        let why = format!("node {id} answered instead: an older release is reachable only at its own address");
+        Err(Failure::new(Exit::Unavailable, format!("cannot reach {self}"), why))
+    }
+
+    /// The columns NODE and ADDRESS of a table.
+    pub(crate) fn columns(&self) -> (String, String) {
+        let via = if self.has_own_address || self.id.is_none() { "" } else { "via " };
+        (self.id.map(|id| id.to_string()).unwrap_or_default(), format!("{via}{}", self.address))
+    }
+}
+
+impl fmt::Display for Node {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.id {
+            Some(id) => write!(formatter, "node {id}"),
+            None => formatter.write_str(&self.address),
+        }
+    }
+}
+
+/// Such as `node 2, node 3`.
+pub(crate) fn names<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> String {
+    nodes.into_iter().map(Node::to_string).collect::<Vec<_>>().join(", ")
+}
+
+const UNLISTED: &str = "no node has listed the members (older releases need a quorum and the cluster capability for that)";
+
+/// Every member. The second value is an error if there may be more: a command returns it after acting on those that were found.
+pub(crate) async fn all(session: &Session) -> Result<(Vec<Node>, Result<(), Failure>), Failure> {
+    let mut survey = Survey::start(session, None).await?;
+    survey.wait_for_any().await;
+    survey.add_other_members().await?;
+    let unlisted =
+        Failure::new(Exit::Partial, format!("the cluster may have more nodes than {}", names(&survey.nodes)), UNLISTED)
+            .next("check that --addr has the address of every node, not that of a load balancer");
+    Ok((survey.nodes, if survey.members.is_empty() { Err(unlisted) } else { Ok(()) }))
+}
+
+/// The node that `--node` names, or else every member. If `--addr` has only nodes' own addresses, it selects these nodes: probes
+/// and scripts on a node's machine rely on that.
+pub(crate) async fn selected(session: &Session, only: Option<&NodeName>) -> Result<Vec<Node>, Failure> {
+    if let Some(name) = only {
+        return Ok(vec![named(session, name).await?]);
+    }
+    let mut survey = Survey::start(session, None).await?;
+    if session.has_address_flag() && survey.nodes.iter().all(|node| node.has_own_address) {
+        let others: Vec<String> = survey.missing().iter().map(|id| format!("node {id}")).collect();
+        if !others.is_empty() {
+            session.out.note(&format!("not included, because --addr names single nodes: {}", others.join(", ")));
+        }
+        return Ok(survey.nodes);
+    }
+    survey.add_other_members().await?;
+    if survey.members.is_empty() && survey.nodes.iter().any(|node| node.id.is_some()) {
+        session.out.warn(&format!("the cluster may have more nodes than these: {UNLISTED}"));
+    }
+    Ok(survey.nodes)
+}
+
+/// One node, by its id, its own address or a configured address.
+pub(crate) async fn named(session: &Session, name: &NodeName) -> Result<Node, Failure> {
+    let address = match name {
+        NodeName::Id(_) => None,
+        NodeName::Address(address) => Some(address.as_str()),
+    };
+    let mut survey = Survey::start(session, address).await?;
+    survey.wait_for_any().await;
+    if let Some(node) = address.and_then(|address| survey.at(address)) {
+        return Ok(node.clone());
+    }
+    survey.add_other_members().await?;
+    let (id, what) = match name {
+        NodeName::Id(id) => (Some(*id), format!("node {id} is not a member")),
+        NodeName::Address(address) => (survey.id_at(address), format!("{address} is not one of the configured nodes")),
+    };
+    let Some(node) = survey.nodes.iter().find(|node| id.is_some() && node.id == id) else {
+        survey.nodes.iter().try_for_each(|node| node.client().map(drop))?;
+        return Err(Failure::usage(
+            what,
+            format!("found only {}", names(&survey.nodes)),
+            "give one of their ids, or give --addr",
+        ));
+    };
+    if !node.has_own_address && survey.has_older_release().await {
+        let why = "some nodes run an older release, and would handle the request themselves instead of forwarding it";
+        return Err(Failure::new(Exit::Conflict, format!("cannot reach {node} through {}", node.address), why)
+            .next("give the node's own address as both --addr and --node"));
+    }
+    Ok(node.clone())
+}
+
+/// A client whose calls all go to node `id`, if the nodes can forward to it.
+pub(crate) async fn pinned(client: Client, id: u64) -> Client {
+    let pinned = client.for_node(id);
+    if survey::ask_members(pinned.clone()).await.is_ok() { pinned } else { client }
+}
+
+/// The id of the member whose own address this is, if any node says so.
+pub(crate) async fn member_at(client: &Client, address: &str) -> Option<u64> {
+    let request = v1::MembersRequest { addresses: vec![survey::host_and_port(address)] };
+    let answer = client.with_timeout(survey::TIMEOUT).seal().members(request).await.ok()?;
+    answer.address_ids.first().copied().filter(|id| *id != 0)
+}

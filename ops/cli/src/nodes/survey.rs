@@ -1,0 +1,161 @@
+//! Finds out which node answers at each configured address, and which other members there are.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures::future::join_all;
+use proto_client::{Client, ClientError, v1};
+use tonic::Code;
+
+use super::Node;
+use crate::{exit::Failure, settings::Session};
+
+/// How long an address that does not answer delays a command.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(super) struct Survey<'a> {
+    session: &'a Session,
+    endpoints: Vec<(String, Client)>,
+    request: v1::MembersRequest,
+    reports: Vec<Report>,
+    pub(super) nodes: Vec<Node>,
+    /// Empty if no node has listed them.
+    pub(super) members: BTreeSet<u64>,
+}
+
+#[derive(Clone)]
+struct Report {
+    address: String,
+    can_forward: bool,
+    answer: v1::MembersResponse,
+}
+
+impl<'a> Survey<'a> {
+    /// Asks every configured address. `wanted` is one more address whose node is to be identified.
+    pub(super) async fn start(session: &'a Session, wanted: Option<&str>) -> Result<Survey<'a>, Failure> {
+        let addresses = session.addresses.iter().map(String::as_str).chain(wanted).map(host_and_port).collect();
+        let (endpoints, request) = (session.client().await?.each_node(), v1::MembersRequest { addresses });
+        let mut survey = Survey { session, endpoints, request, reports: Vec::new(), nodes: Vec::new(), members: BTreeSet::new() };
+        survey.ask_addresses(TIMEOUT).await;
+        Ok(survey)
+    }
+
+    /// If no address has answered, keeps trying for the rest of the command's timeout.
+    pub(super) async fn wait_for_any(&mut self) {
+        if self.reports.is_empty() && self.session.timeout > TIMEOUT {
+            self.ask_addresses(self.session.timeout.saturating_sub(TIMEOUT)).await;
+        }
+    }
+
+    async fn ask_addresses(&mut self, timeout: Duration) {
+        let asked = self.endpoints.iter().map(|(address, client)| self.ask(address, client.with_timeout(timeout)));
+        let answers = join_all(asked).await;
+        self.reports = answers.iter().flatten().cloned().collect();
+        self.members = members_of(self.reports.iter().map(|report| &report.answer));
+        let nodes = self.endpoints.iter().zip(answers).map(|((address, client), report)| {
+            let owner = self.id_at(address);
+            let id = report.as_ref().map_or(owner, |report| Some(report.answer.node_id));
+            let client =
+                report.map(|report| if report.can_forward { client.for_node(report.answer.node_id) } else { client.clone() });
+            Node { id, address: address.clone(), has_own_address: id.is_some() && id == owner, client }
+        });
+        self.nodes = nodes.collect();
+    }
+
+    async fn ask(&self, address: &str, client: Client) -> Result<Report, ClientError> {
+        let address = address.to_owned();
+        match client.seal().members(self.request.clone()).await {
+            Err(error) if is_older_release(&error) => {
+                Ok(Report { address, can_forward: false, answer: self.ask_older(&client).await? })
+            }
+            answer => Ok(Report { address, can_forward: true, answer: answer? }),
+        }
+    }
+
+    async fn ask_older(&self, client: &Client) -> Result<v1::MembersResponse, ClientError> {
+        let seal = client.seal().status(v1::SealStatusRequest {}).await?;
+        // Only an unsealed node tells its version, and only for a valid token.
+        let status = if seal.version.is_empty() { None } else { client.cluster().status(v1::StatusRequest {}).await.ok() };
+        let members = status.map(|status| status.members).unwrap_or_default();
+        let owner =
+            |address: &String| members.iter().find(|member| member.client_address == *address).map_or(0, |member| member.node_id);
+        Ok(v1::MembersResponse {
+            node_id: seal.node_id,
+            member_ids: members.iter().map(|member| member.node_id).collect(),
+            current: !members.is_empty(),
+            address_ids: self.request.addresses.iter().map(owner).collect(),
+        })
+    }
+
+    /// Afterwards `nodes` has each member once.
+    pub(super) async fn add_other_members(&mut self) -> Result<(), Failure> {
+        let Some(entry) = self.reports.iter().max_by_key(|report| (report.can_forward, report.answer.current)).cloned() else {
+            return Ok(());
+        };
+        let client = self.session.client_of(std::slice::from_ref(&entry.address)).await?;
+        // A sealed or isolated node may have missed a change of membership.
+        if entry.can_forward && !self.reports.iter().any(|report| report.answer.current) {
+            let others = join_all(self.missing().into_iter().map(|id| ask_members(client.for_node(id)))).await;
+            self.members = members_of(self.reports.iter().map(|report| &report.answer).chain(others.iter().flatten()));
+        }
+        for node in self.nodes.iter_mut().filter(|node| entry.can_forward && node.client.is_err()) {
+            if let Some(id) = node.id {
+                node.client = Ok(self.session.client_of(&[entry.address.clone(), node.address.clone()]).await?.for_node(id));
+            }
+        }
+        for id in self.missing() {
+            self.nodes.push(Node {
+                id: Some(id),
+                address: entry.address.clone(),
+                has_own_address: false,
+                client: Ok(client.for_node(id)),
+            });
+        }
+        // Nodes with their own address keep the configured order.
+        self.nodes.sort_by_key(|node| node.id.filter(|_| !node.has_own_address));
+        let mut seen = BTreeSet::new();
+        self.nodes.retain(|node| node.id.is_none_or(|id| seen.insert(id)));
+        Ok(())
+    }
+
+    /// The members that are not in `nodes`.
+    pub(super) fn missing(&self) -> Vec<u64> {
+        self.members.iter().copied().filter(|id| self.nodes.iter().all(|node| node.id != Some(*id))).collect()
+    }
+
+    /// The node that has answered at a configured address.
+    pub(super) fn at(&self, address: &str) -> Option<&Node> {
+        self.nodes.iter().find(|node| node.client.is_ok() && host_and_port(&node.address) == host_and_port(address))
+    }
+
+    /// The member whose own address this is.
+    pub(super) fn id_at(&self, address: &str) -> Option<u64> {
+        let address = host_and_port(address);
+        let index = self.request.addresses.iter().position(|asked| *asked == address)?;
+        self.reports.iter().filter_map(|report| report.answer.address_ids.get(index).copied()).find(|id| *id != 0)
+    }
+
+    pub(super) async fn has_older_release(&self) -> bool {
+        let answers = join_all(self.nodes.iter().filter_map(|node| node.client.clone().ok()).map(ask_members)).await;
+        self.reports.iter().any(|report| !report.can_forward)
+            || answers.iter().any(|answer| answer.as_ref().is_err_and(is_older_release))
+    }
+}
+
+pub(super) async fn ask_members(client: Client) -> Result<v1::MembersResponse, ClientError> {
+    client.with_timeout(TIMEOUT).seal().members(v1::MembersRequest::default()).await
+}
+
+/// What nodes with a quorum say, or else every member that any node knows of.
+fn members_of<'a>(answers: impl Iterator<Item = &'a v1::MembersResponse>) -> BTreeSet<u64> {
+    let (current, outdated): (Vec<_>, Vec<_>) = answers.partition(|answer| answer.current);
+    let best = if current.is_empty() { outdated } else { current };
+    best.into_iter().flat_map(|answer| answer.member_ids.iter().copied()).collect()
+}
+
+fn is_older_release(error: &ClientError) -> bool {
+    error.code == Code::Unimplemented
+}
+
+pub(super) fn host_and_port(address: &str) -> String {
+    address.trim_start_matches("https://").trim_end_matches('/').to_owned()
+}
