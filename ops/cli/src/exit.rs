@@ -4,7 +4,7 @@ pub(crate) mod cause;
 
 use std::{fmt, io};
 
-use proto_client::{ClientError, ConfigError};
+use proto_client::{ClientError, CloudLoginError, ConfigError, IdentityError};
 use tonic::Code;
 
 pub(crate) use self::cause::Cause;
@@ -216,6 +216,20 @@ pub(crate) trait Doing<T> {
 impl<T> Doing<T> for Result<T, ClientError> {
     fn doing(self, what: impl FnOnce() -> String) -> Result<T, Failure> {
         self.map_err(|error| Failure::of_call(&what(), &error))
+    }
+}
+
+impl<T> Doing<T> for Result<T, CloudLoginError> {
+    fn doing(self, what: impl FnOnce() -> String) -> Result<T, Failure> {
+        self.map_err(|error| {
+            let (exit, why) = match error {
+                CloudLoginError::Cluster(error) => return Failure::of_call(&what(), &error),
+                CloudLoginError::Identity(IdentityError::Misconfigured(why)) => (Exit::Usage, why),
+                CloudLoginError::Identity(IdentityError::Refused(why)) => (Exit::NotAuthenticated, why),
+                CloudLoginError::Identity(IdentityError::Unavailable(why)) => (Exit::Unavailable, why),
+            };
+            Failure::new(exit, "cannot get an identity token from the cloud", why)
+        })
     }
 }
 

@@ -60,9 +60,11 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("import", &["env"], &["!all"], "with --all, because the file names its environments"),
     needs("audit access", &["full-replay"], &["at", "since", "until"], "without --at, --since or --until"),
     needs("audit inventory", &["full-replay"], &["at", "since", "until"], "without --at, --since or --until"),
+    needs("issuer put", &["identity", "tenant"], &["cloud"], "without --cloud"),
     needs("issuer put", &["glob"], &["bound-claim"], "without --bound-claim"),
     needs("login", &["secret-id-file"], &["machine"], "without --machine"),
-    needs("login", &["jwt-file"], &["issuer"], "without --issuer"),
+    needs("login", &["audience"], &["cloud"], "without --cloud"),
+    needs("login", &["jwt-file", "cloud"], &["issuer"], "without --issuer"),
     needs("login", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
     needs("offboard", &["only"], &["revoke", "pause", "transfer-to"], "without --revoke, --pause or --transfer-to"),
     needs(

@@ -24,6 +24,7 @@
 //! prints or keeps a value, and decides nothing: what is allowed, and what happened, the cluster says.
 
 mod client;
+mod cloud_login;
 mod config;
 mod connecting;
 mod error;
@@ -40,9 +41,11 @@ mod timelines;
 mod words;
 
 pub use proto::{Timeline, v1};
+pub use proto_cloud::{Cloud, IdentityError};
 
 pub use crate::{
     client::{Client, Credentials, EditObserver, Service},
+    cloud_login::{CloudLogin, CloudLoginError},
     config::{ClientConfig, ConfigError, Identity, Token},
     error::ClientError,
     services::*,

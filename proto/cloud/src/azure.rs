@@ -91,14 +91,33 @@ impl Entra {
         Ok(named.filter(|domain| login_host(domain).is_some() || is_own(domain)).unwrap_or_else(|| CLOUDS[0].0.to_owned()))
     }
 
-    async fn client_credentials(&self, http: &Http, domain: &str, proof: &[(&str, &str)]) -> Result<Token, StoreError> {
+    /// A token of this machine for an application. Pods outside the public cloud have `AZURE_AUTHORITY_HOST`.
+    pub(crate) async fn identity_token(&self, http: &Http, audience: &str) -> Result<Token, StoreError> {
+        self.machine_token(http, CLOUDS[0].0, audience).await
+    }
+
+    /// Key Vault's `domain` selects the cloud.
+    async fn machine_token(&self, http: &Http, domain: &str, resource: &str) -> Result<Token, StoreError> {
+        let Some(file) = self.node.variable("AZURE_FEDERATED_TOKEN_FILE") else { return self.managed_identity(resource).await };
+        let jwt = read_token_file(&file).await?;
+        let proof = [("client_assertion_type", JWT_BEARER), ("client_assertion", &jwt)];
+        self.client_credentials(http, domain, resource, &proof).await.map_err(|error| error.redact(&jwt))
+    }
+
+    async fn client_credentials(
+        &self,
+        http: &Http,
+        domain: &str,
+        resource: &str,
+        proof: &[(&str, &str)],
+    ) -> Result<Token, StoreError> {
         let (Some(tenant), Some(client_id)) = (&self.tenant, &self.client_id) else {
             let message = "workload identity needs AZURE_TENANT_ID and AZURE_CLIENT_ID on the node, or --tenant and --client-id";
             return Err(StoreError::misconfigured(message));
         };
         let unknown = || StoreError::misconfigured(format!("the login host for {domain} is not known. Set --auth-endpoint"));
         let authority = self.authority.as_deref().or(login_host(domain)).ok_or_else(unknown)?;
-        let scope = format!("https://{domain}/.default");
+        let scope = format!("{resource}/.default");
         let mut fields = vec![("grant_type", "client_credentials"), ("client_id", client_id), ("scope", &scope)];
         fields.extend(proof);
         request_token(http.form(&format!("{authority}/{tenant}/oauth2/v2.0/token"), &fields)).await
@@ -136,15 +155,11 @@ impl TokenSource for Entra {
     fn token<'a>(&'a self, http: &'a Http) -> Reply<'a, Token> {
         Box::pin(async move {
             let domain = self.token_domain(http).await?;
+            let resource = format!("https://{domain}");
             if let Some(secret) = &self.client_secret {
-                return self.client_credentials(http, &domain, &[("client_secret", secret)]).await;
+                return self.client_credentials(http, &domain, &resource, &[("client_secret", secret)]).await;
             }
-            let Some(file) = self.node.variable("AZURE_FEDERATED_TOKEN_FILE") else {
-                return self.managed_identity(&format!("https://{domain}")).await;
-            };
-            let jwt = read_token_file(&file).await?;
-            let proof = [("client_assertion_type", JWT_BEARER), ("client_assertion", &jwt)];
-            self.client_credentials(http, &domain, &proof).await.map_err(|error| error.redact(&jwt))
+            self.machine_token(http, &domain, &resource).await
         })
     }
 }

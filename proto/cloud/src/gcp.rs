@@ -3,7 +3,7 @@
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 use data_encoding::BASE64URL_NOPAD;
-use reqwest::{Method, Url};
+use reqwest::{Method, RequestBuilder, Url};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ use crate::http::{self, Effect, Http, required};
 use crate::options::is_loopback;
 use crate::token_cache::Token;
 use crate::token_source::{TokenSource, request_token};
-use crate::{Options, Reply, StoreError};
+use crate::{ErrorKind, Options, Reply, StoreError};
 
 const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
 const TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
@@ -174,11 +174,25 @@ impl TokenSource for OAuth {
                 let credential = Credential::parse(read_token_file(&file).await?.as_bytes())?;
                 return self.log_in(http, &credential).await;
             }
-            let host = self.node.variable("GCE_METADATA_HOST").unwrap_or_else(|| METADATA_HOST.to_owned());
-            let url = format!("http://{host}/computeMetadata/v1/instance/service-accounts/default/token");
-            request_token(Http::direct()?.request(Method::GET, &url).header("metadata-flavor", "Google")).await
+            request_token(metadata_request(&self.node, "token")?).await
         })
     }
+}
+
+/// An ID token of the attached service account. `format=full` adds the claims about the instance.
+pub(crate) async fn identity_token(node: &Node, audience: &str) -> Result<Zeroizing<String>, StoreError> {
+    let path = format!("identity?{}", http::query(&[("audience", audience), ("format", "full")]));
+    let response = http::send(metadata_request(node, &path)?, Effect::Reads).await?;
+    if !response.is_success() {
+        return Err(response.error(ErrorKind::Unauthenticated, "issued no token. Attach a service account to this workload"));
+    }
+    Ok(Zeroizing::new(response.text().trim().to_owned()))
+}
+
+fn metadata_request(node: &Node, path: &str) -> Result<RequestBuilder, StoreError> {
+    let host = node.variable("GCE_METADATA_HOST").unwrap_or_else(|| METADATA_HOST.to_owned());
+    let url = format!("http://{host}/computeMetadata/v1/instance/service-accounts/default/{path}");
+    Ok(Http::direct()?.request(Method::GET, &url).header("metadata-flavor", "Google"))
 }
 
 fn is_user(credential: &Credential) -> bool {

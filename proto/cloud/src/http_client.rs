@@ -1,4 +1,4 @@
-//! The base of the server's HTTP clients.
+//! The base of the server's HTTP clients, and of those that fetch cloud credentials.
 
 use reqwest::{ClientBuilder, redirect};
 

@@ -1,6 +1,6 @@
 //! The credentials that a machine has in AWS, Azure and Google Cloud, and the HTTP client that obtains them.
 //!
-//! The hidden modules are for Holdfast's own store and KMS clients, and may change in any release.
+//! [`identity_token()`] returns the JWT with which a workload logs in. The hidden modules are for Holdfast's own programs, and may change in any release.
 //!
 //! # This crate never
 //! follows a redirect, reaches a metadata service through a proxy, or writes a credential to a disk, a log or an error.
@@ -23,6 +23,7 @@ pub mod gcp;
 #[doc(hidden)]
 pub mod http;
 pub mod http_client;
+mod identity_token;
 mod limits;
 #[doc(hidden)]
 pub mod options;
@@ -35,6 +36,7 @@ use std::pin::Pin;
 
 pub use context::StoreContext;
 pub use error::{ErrorKind, StoreError};
+pub use identity_token::{AUDIENCE_DEFAULT, Cloud, IdentityError, UnknownCloud, identity_token};
 pub use limits::REQUEST_TIMEOUT;
 use options::Options;
 

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use proto_client::CloudLogin;
 use serde::Deserialize;
 
 use crate::{
@@ -33,6 +34,7 @@ struct AuthTable {
     role: Option<String>,
     issuer: Option<String>,
     jwt_file: Option<PathBuf>,
+    audience: Option<String>,
     token_sink: Option<PathBuf>,
     token_sink_mode: Option<String>,
 }
@@ -89,13 +91,22 @@ fn method(mut table: AuthTable, config: &Path) -> Result<Method, String> {
             let issuer = table.issuer.take().ok_or_else(|| needs("issuer"))?;
             Method::Jwt { issuer, jwt_file: beside(config, &file.ok_or_else(|| needs("jwt_file"))?) }
         }
-        _ => return Err(format!("unknown method {name:?}; use machine, certificate, kubernetes or jwt")),
+        "azure" if table.audience.is_none() => return Err(needs("audience")),
+        other => {
+            let unknown = |_| format!("unknown method {name:?}; use machine, certificate, kubernetes, jwt, aws, azure or gcp");
+            Method::Cloud(CloudLogin {
+                cloud: other.parse().map_err(unknown)?,
+                issuer: table.issuer.take().ok_or_else(|| needs("issuer"))?,
+                audience: table.audience.take(),
+            })
+        }
     };
     let left = [
         ("role_id", table.role_id.is_some()),
         ("secret_id_file", table.secret_id_file.is_some()),
         ("role", table.role.is_some()),
         ("issuer", table.issuer.is_some()),
+        ("audience", table.audience.is_some()),
         ("jwt_file", table.jwt_file.is_some()),
     ];
     match left.into_iter().find(|(_, is_set)| *is_set) {

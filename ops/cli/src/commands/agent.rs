@@ -20,7 +20,7 @@ The configuration is TOML, with paths relative to it:
   environment = "production"
 
   [auth]
-  method = "machine"                # or certificate, kubernetes, jwt
+  method = "machine"                # or certificate, kubernetes, jwt, aws, azure, gcp
   role_id = "0f6e4a…"
   secret_id_file = "secret-id"
 

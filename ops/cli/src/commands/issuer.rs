@@ -1,5 +1,7 @@
 //! `holdfast issuer`.
 
+mod cloud;
+
 use clap::Subcommand;
 use proto_client::v1::{self, issuer::Keys};
 use serde_json::{Value, json};
@@ -16,6 +18,8 @@ const PUT_EXAMPLES: &str = "\
 Examples:
   holdfast issuer put github --url https://token.actions.githubusercontent.com --audience holdfast --jwks-url https://token.actions.githubusercontent.com/.well-known/jwks --bound-claim repository=org/app --policy deploy --ttl 20m
   holdfast issuer put k8s --url https://kubernetes.default.svc --audience holdfast --jwks-file keys.json --bound-claim /kubernetes.io/namespace=web --role reader
+  holdfast issuer put web --cloud aws --url https://a1d2b0fd.tokens.sts.global.api.aws --identity arn:aws:iam::111122223333:role/web --policy web
+  holdfast issuer put web --cloud gcp --identity 104729553016487735420 --policy web
 
 Name a nested claim by its path: /kubernetes.io/namespace.";
 
@@ -27,14 +31,16 @@ pub(crate) enum Command {
     Put {
         /// Name of the issuer; the audit log records its logins as jwt/NAME/….
         name: String,
+        #[command(flatten)]
+        preset: Box<cloud::Preset>,
         /// The issuer URL, which the `iss` claim must equal.
-        #[arg(long, value_name = "URL")]
-        url: String,
+        #[arg(long, value_name = "URL", required_unless_present = "cloud")]
+        url: Option<String>,
         /// The audience, which the `aud` claim must contain. '["a","b"]' accepts either.
-        #[arg(long, value_name = "AUDIENCE")]
-        audience: String,
+        #[arg(long, value_name = "AUDIENCE", required_unless_present = "cloud")]
+        audience: Option<String>,
         /// File with its JSON Web Key Set.
-        #[arg(long, value_name = "FILE", required_unless_present = "jwks_url", conflicts_with = "jwks_url")]
+        #[arg(long, value_name = "FILE", required_unless_present_any = ["jwks_url", "cloud"], conflicts_with = "jwks_url")]
         jwks_file: Option<String>,
         /// URL from which each node fetches the issuer's JSON Web Key Set.
         #[arg(long, value_name = "URL")]
@@ -46,7 +52,7 @@ pub(crate) enum Command {
         #[arg(long, requires = "bound_claims")]
         glob: bool,
         /// Allow anyone with a token from this issuer for this audience to log in.
-        #[arg(long)]
+        #[arg(long, conflicts_with = "cloud")]
         any_subject: bool,
         /// The claim that lists the user's groups, for `holdfast group put --alias`. Tokens without it are rejected.
         #[arg(long, value_name = "CLAIM")]
@@ -76,7 +82,19 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         match self {
-            Command::Put { name, url, audience, jwks_file, jwks_url, bound_claims, glob, any_subject, groups_claim, grants } => {
+            Command::Put {
+                name,
+                preset,
+                url,
+                audience,
+                jwks_file,
+                jwks_url,
+                bound_claims,
+                glob,
+                any_subject,
+                groups_claim,
+                grants,
+            } => {
                 let grants = v1::Grants::from(*grants);
                 if grants.ttl_ms_max > grants.ttl_ms {
                     return Err(Failure::usage(
@@ -89,10 +107,10 @@ impl Command {
                     (Some(file), _) => Some(Keys::Jwks(input::text(&file)?.to_string())),
                     (None, url) => url.map(Keys::JwksUrl),
                 };
-                let issuer = v1::Issuer {
+                let mut issuer = v1::Issuer {
                     name: name.clone(),
-                    url,
-                    audience,
+                    url: url.unwrap_or_default(),
+                    audience: audience.unwrap_or_default(),
                     keys,
                     bound_claims: bound_claims.into_iter().map(|claim| bound(claim, glob)).collect(),
                     grants: Some(grants),
@@ -100,6 +118,7 @@ impl Command {
                     groups_claim: groups_claim.unwrap_or_default(),
                     ..Default::default()
                 };
+                preset.complete(&mut issuer)?;
                 let put = client.issuers().put(issuer).await.doing(|| format!("write issuer {name}"))?;
                 warn(session, [&put]);
                 session.out.done(&document(&put), &format!("wrote issuer {name}"))

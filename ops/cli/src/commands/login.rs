@@ -11,7 +11,7 @@ mod vault_api;
 use std::path::PathBuf;
 
 use clap::Args;
-use proto_client::v1;
+use proto_client::{Cloud, CloudLogin, v1};
 use zeroize::Zeroizing;
 
 use self::method::{Kind, Method, Options};
@@ -35,6 +35,7 @@ Examples:
   holdfast login --machine 0f6e4a… --secret-id-file secret-id
   holdfast login --certificate ci --cert-file ci.pem --key-file ci.key
   holdfast login --issuer github --jwt-file -
+  holdfast login --issuer web --cloud aws           the identity of this workload
   TOKEN=$(holdfast login ana -o raw)
 
 The token is stored in a private file for this cluster, and the server and its CA file in the default profile, unless you wrote
@@ -61,11 +62,17 @@ pub(crate) struct Login {
     #[arg(long, value_name = "ROLE", num_args = 0..=1, default_missing_value = "", conflicts_with = "issuer")]
     certificate: Option<String>,
     /// Log in with a JWT from this issuer.
-    #[arg(long, value_name = "NAME", requires = "jwt_file")]
+    #[arg(long, value_name = "NAME", requires = "jwt_source")]
     issuer: Option<String>,
     /// File that holds the JWT, or - for standard input.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", group = "jwt_source")]
     jwt_file: Option<String>,
+    /// Get the JWT from the cloud that this workload runs in: aws, azure or gcp.
+    #[arg(long, value_name = "CLOUD", group = "jwt_source")]
+    cloud: Option<Cloud>,
+    /// The audience to request from the cloud (default: holdfast; Azure needs one).
+    #[arg(long, value_name = "AUDIENCE")]
+    audience: Option<String>,
     /// Store the token in this new file instead of the default location.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -123,6 +130,9 @@ impl Login {
             let jwt = input::secret_line(file)?.to_string();
             let request = v1::LoginJwtRequest { issuer: issuer.clone(), jwt };
             client.login().jwt(request).await.doing(|| format!("log in with a token from {issuer}"))
+        } else if let (Some(issuer), Some(cloud)) = (&self.issuer, self.cloud) {
+            let login = CloudLogin { cloud, issuer: issuer.clone(), audience: self.audience.clone() };
+            client.login().cloud(&login).await.doing(|| format!("log in with a token from {issuer}"))
         } else {
             let request = v1::LoginCertificateRequest { role: self.certificate.clone().unwrap_or_default() };
             client.login().certificate(request).await.doing(|| "log in with a certificate".to_owned())

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use proto_client::{Client, Token, v1};
+use proto_client::{Client, CloudLogin, CloudLoginError, Token, v1};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -31,6 +31,7 @@ pub(crate) enum Method {
     Machine { role_id: String, secret_id_file: PathBuf },
     Certificate { role: String },
     Jwt { issuer: String, jwt_file: PathBuf },
+    Cloud(CloudLogin),
 }
 
 struct Login {
@@ -227,6 +228,10 @@ impl Method {
                     .await
             }
             Method::Certificate { role } => client.login().certificate(v1::LoginCertificateRequest { role: role.clone() }).await,
+            Method::Cloud(login) => match client.login().cloud(login).await {
+                Err(CloudLoginError::Cluster(error)) => Err(*error),
+                result => return result.doing(|| "log in".to_owned()),
+            },
             Method::Jwt { issuer, jwt_file } => {
                 client.login().jwt(v1::LoginJwtRequest { issuer: issuer.clone(), jwt: line(jwt_file)? }).await
             }

@@ -15,7 +15,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto-text", Some(&[])),
     (SHARED, Some(&[])),
     ("proto-cloud", Some(&[])),
-    ("proto-client", Some(&["proto", "proto-text"])),
+    ("proto-client", Some(&["proto", "proto-cloud", "proto-text"])),
     ("storage-crypto", Some(&[])),
     ("proto-proof", Some(&["proto-record", "storage-crypto"])),
     ("storage", Some(&["storage-crypto", "proto-record"])),
@@ -44,6 +44,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         "node-services",
         Some(&[
             "proto",
+            "proto-cloud",
             "proto-record",
             "proto-text",
             "storage",
@@ -75,7 +76,17 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ),
     (
         "node-doors",
-        Some(&["proto", "proto-text", "storage-crypto", "raft", "node-domain", "node-adapters", "node-core", "node-services"]),
+        Some(&[
+            "proto",
+            "proto-cloud",
+            "proto-text",
+            "storage-crypto",
+            "raft",
+            "node-domain",
+            "node-adapters",
+            "node-core",
+            "node-services",
+        ]),
     ),
     (
         "node",
@@ -98,6 +109,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         "ops-cli",
         Some(&[
             "proto",
+            "proto-cloud",
             "proto-client",
             "proto-proof",
             "proto-record",

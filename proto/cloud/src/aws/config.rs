@@ -24,7 +24,7 @@ const DUAL_STACK: [(&str, &str); 7] = [
 pub enum Purpose {
     /// Has its own region, endpoint and role, so it ignores `~/.aws/config` and `AWS_ENDPOINT_URL`.
     Store,
-    /// Follows the AWS SDK for Rust.
+    /// Follows the AWS SDK for Rust. Workload logins have the same rules.
     Seal,
 }
 
@@ -52,6 +52,10 @@ impl Config {
 
     pub fn profile(&self) -> String {
         self.node.variable("AWS_PROFILE").unwrap_or_else(|| "default".to_owned())
+    }
+
+    pub(super) fn has_profile(&self, name: &str) -> bool {
+        self.values.keys().any(|(section, _)| section.strip_prefix("profile ") == Some(name))
     }
 
     pub fn in_profile(&self, profile: &str, key: &str) -> Option<&str> {

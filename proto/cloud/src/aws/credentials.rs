@@ -14,7 +14,7 @@ use crate::options::is_loopback;
 use crate::token_cache::Token;
 use crate::{ErrorKind, Options, Reply, StoreError};
 
-const STS_VERSION: (&str, &str) = ("Version", "2011-06-15");
+pub(super) const STS_VERSION: (&str, &str) = ("Version", "2011-06-15");
 const CONTAINER_ADDRESS: &str = "http://169.254.170.2";
 /// The credential agents of ECS and EKS.
 const CONTAINER_HOSTS: [&str; 3] = ["169.254.170.2", "169.254.170.23", "[fd00:ec2::23]"];
@@ -153,10 +153,13 @@ impl Provider {
         let session = ("RoleSessionName", session.unwrap_or("holdfast"));
         let mut fields = vec![("Action", "AssumeRole"), STS_VERSION, ("RoleArn", role), session];
         fields.extend(external_id.map(|id| ("ExternalId", id)));
+        self.ask_sts(self.sts_request(http, base, &fields)?).await.map_err(|error| error.redact(&base.session_token))
+    }
+
+    pub(super) fn sts_request(&self, http: &Http, keys: &Token, fields: &[(&str, &str)]) -> Result<RequestBuilder, StoreError> {
         let signer = Signer::new("sts", &self.settings, self.config.node.clone());
         let request = http.request(Method::POST, &self.sts_url);
-        let request = signer.sign(request, &self.sts_url, &[("content-type", FORM)], query(&fields), base, None)?;
-        self.ask_sts(request).await.map_err(|error| error.redact(&base.session_token))
+        signer.sign(request, &self.sts_url, &[("content-type", FORM)], query(fields), keys, None)
     }
 
     async fn web_identity(&self, http: &Http, file: &str, role: &str, session: Option<&str>) -> Result<Token, StoreError> {

@@ -210,7 +210,7 @@ fn login(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, String
         "approle" => (Kind::Roles, "role/"),
         "userpass" => (Kind::Users, "users/"),
         "token" | "ns_token" => return Ok(None),
-        "jwt" | "kubernetes" => return Err("write its config and roles again, as they were written in Vault".to_owned()),
+        "jwt" | "kubernetes" | "aws" => return Err("write its config and roles again, as they were written in Vault".to_owned()),
         "cert" => return Err("write its roles again, as they were written in Vault".to_owned()),
         kind => return Err(format!("the import copies only approle and userpass, and this is a {kind} auth method")),
     };

@@ -1,0 +1,54 @@
+//! Outbound identity federation: STS signs a JWT about its caller.
+
+use zeroize::Zeroizing;
+
+use super::config::{Config, Purpose};
+use super::credentials::{Provider, STS_VERSION, instance_region};
+use super::error_code::{code, throttled};
+use crate::context::Node;
+use crate::http::{self, Effect, Http, Response};
+use crate::options::is_identifier;
+use crate::{ErrorKind, Options, StoreError};
+
+/// The token is used at once. STS refuses one that would outlive the caller's session, so this is its minimum.
+const LIFETIME_S: &str = "60";
+
+pub(crate) async fn fetch(http: &Http, node: Node, audience: &str) -> Result<Zeroizing<String>, StoreError> {
+    let config = Config::new(node, Purpose::Seal).with_files().await?;
+    // The chain would go on to another identity than the one that was named.
+    if let Some(name) = config.node.variable("AWS_PROFILE").filter(|name| !config.has_profile(name)) {
+        return Err(StoreError::misconfigured(format!("AWS_PROFILE names the profile {name}, which does not exist")));
+    }
+    let region = match config.region() {
+        None => instance_region(&config).await,
+        region => region,
+    };
+    let region = region.filter(|region| is_identifier(region));
+    let region = region.ok_or_else(|| StoreError::misconfigured("set AWS_REGION to a region such as eu-west-1"))?;
+    let provider = Provider::new(&Options::in_region(&region), None, config)?;
+    let keys = provider.credentials(http).await?;
+    let fields = [
+        ("Action", "GetWebIdentityToken"),
+        STS_VERSION,
+        ("Audience.member.1", audience),
+        ("DurationSeconds", LIFETIME_S),
+        ("SigningAlgorithm", "ES384"),
+    ];
+    let response = http::send(provider.sts_request(http, &keys, &fields)?, Effect::Reads).await;
+    response.and_then(|response| token_in(&response)).map_err(|error| error.redact(&keys.session_token))
+}
+
+fn token_in(response: &Response) -> Result<Zeroizing<String>, StoreError> {
+    if response.is_success() {
+        let token = response.element("WebIdentityToken").ok_or_else(|| StoreError::malformed("WebIdentityToken"))?;
+        return Ok(Zeroizing::new(token.to_owned()));
+    }
+    let what = match code(response) {
+        "OutboundWebIdentityFederationDisabledException" => {
+            "issues no tokens in this account. Run `aws iam enable-outbound-web-identity-federation`"
+        }
+        "AccessDenied" => "denied the request. Allow the role sts:GetWebIdentityToken for this audience",
+        _ => "refused the request",
+    };
+    Err(throttled(response).unwrap_or_else(|| response.error(ErrorKind::Unauthenticated, what)))
+}
