@@ -241,7 +241,13 @@ impl<'a> Holder<'a> {
                 vec![format!("a client certificate for {}", names.join(" or "))]
             }
             Source::Issuer(issuer) => {
-                let proof = if issuer.is_directory() { "an LDAP login".to_owned() } else { format!("a JWT from {}", issuer.url) };
+                let proof = if issuer.is_directory() {
+                    "an LDAP login".to_owned()
+                } else if issuer.is_aws_iam() {
+                    "an AWS IAM login".to_owned()
+                } else {
+                    format!("a JWT from {}", issuer.url)
+                };
                 std::iter::once(proof)
                     .chain(issuer.bound_claims.iter().map(|(claim, value)| format!("{claim} is {value}")))
                     .collect()

@@ -14,7 +14,7 @@ use crate::state::Environment;
 /// The type that sends the passwords that it is shown to a server of its own.
 const LDAP: &str = "ldap";
 /// Types that may pass on what they are shown, or send a browser somewhere.
-const PASSING_ON: [&str; 4] = [LDAP, "kubernetes", "jwt", "oidc"];
+const PASSING_ON: [&str; 5] = [LDAP, "aws", "kubernetes", "jwt", "oidc"];
 /// Built-in mounts that work without settings, because they accept the issuers that `holdfast issuer` makes.
 const FOR_ALL_ISSUERS: [&str; 2] = ["jwt", "kubernetes"];
 

@@ -83,6 +83,9 @@ pub const ANY_ISSUER: &str = "*";
 pub const NO_AUDIENCE: &str = "-";
 /// The address of the keys of an issuer that is this very cluster, which signs identity tokens for other services. Nodes have these keys.
 pub const OWN_KEYS: &str = "own:identity/oidc";
+/// The address of the keys of an issuer that has none, because it is a role of an `aws` mount. Its `url` is the endpoint of STS, and its
+/// `audience` the server id that callers sign.
+pub const AWS_IAM_KEYS: &str = "sts:GetCallerIdentity";
 
 /// The claim by which a signed token belongs to one login in a browser (OpenID Connect).
 pub const NONCE: &str = "nonce";
@@ -111,6 +114,12 @@ impl Issuer {
     #[must_use]
     pub fn is_directory(&self) -> bool {
         matches!(&self.keys, IssuerKeys::Url(url) if url.starts_with(DIRECTORY))
+    }
+
+    /// Whether it is a role of an `aws` mount, whose callers present a signed request to STS.
+    #[must_use]
+    pub fn is_aws_iam(&self) -> bool {
+        matches!(&self.keys, IssuerKeys::Url(url) if url == AWS_IAM_KEYS)
     }
 
     /// Whether its people log in in a browser alone.
@@ -157,8 +166,9 @@ impl Issuer {
         let bound = |claims: &[&str]| {
             self.bound_claims.iter().any(|(claim, wanted)| claims.contains(&claim.as_str()) && !is_open_ended(wanted))
         };
-        let url = self.url.trim_end_matches('/');
-        if let Some(public) = PUBLIC.iter().find(|public| public.url == url && !bound(public.telling)) {
+        // It may be a JSON list of URLs.
+        let has_url = |url: &str| self.url.split('"').any(|own| own.trim_end_matches('/') == url);
+        if let Some(public) = PUBLIC.iter().find(|public| has_url(public.url) && !bound(public.telling)) {
             let (name, advice, audience) = (public.name, public.advice, &self.audience);
             return vec![format!(
                 "anyone with an account at {name} can get a token for the audience {audience} and log in: bind {advice}"

@@ -18,7 +18,7 @@ mod statement;
 mod table;
 
 pub(crate) use bindings::is_same_for_all;
-pub use bindings::{ANY_ISSUER, GROUPS, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, PERSON, say_nothing};
+pub use bindings::{ANY_ISSUER, AWS_IAM_KEYS, GROUPS, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, PERSON, say_nothing};
 pub(crate) use certificates::folded;
 pub use certificates::{CertificateLogin, NameGlob, SIGNED_BY};
 pub use claim_patterns::GLOB_PREFIX;

@@ -94,7 +94,7 @@ impl State {
                 // Names of issuers begin with the path of such a mount, so it has only characters that are stored unchanged.
                 let path = format!("auth/{}/", &entry.path.as_str()[LOGINS_ELSEWHERE.len()..]);
                 // The configuration does not say which type its mount has.
-                BUILT_IN.into_iter().chain(["ldap", "oidc"]).map(move |kind| (accessor(kind, &path), entry.path.clone()))
+                BUILT_IN.into_iter().chain(["aws", "ldap", "oidc"]).map(move |kind| (accessor(kind, &path), entry.path.clone()))
             });
             with_accessors.collect()
         });

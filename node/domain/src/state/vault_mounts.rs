@@ -127,7 +127,7 @@ impl State {
             Login::Machine => &[APPROLE],
             Login::Password => &[USERPASS],
             Login::Certificate => &["cert"],
-            Login::Jwt => &["jwt", "kubernetes", "ldap", "oidc"],
+            Login::Jwt => &["jwt", "kubernetes", "ldap", "oidc", "aws"],
             _ => return None,
         };
         let enabled = self.auth_mounts_naming(name).find_map(|path| {

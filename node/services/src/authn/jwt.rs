@@ -119,7 +119,7 @@ pub(super) fn check_time(jwt: &str, now: ClockTime) -> Result<(), Wrong> {
 }
 
 /// Refuses a token whose claims are not those that the issuer is bound to.
-pub(super) fn check_bound(issuer: &Issuer, claims: &Map<String, Value>) -> Result<(), Wrong> {
+pub(crate) fn check_bound(issuer: &Issuer, claims: &Map<String, Value>) -> Result<(), Wrong> {
     for (name, wanted) in &issuer.bound_claims {
         let found = claim(claims, name);
         if !found.is_some_and(|found| fits(found, wanted)) {
@@ -147,7 +147,7 @@ fn signed_claims(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Va
         required.push("aud");
     }
     if issuer.is_named() {
-        validation.set_issuer(&[&issuer.url]);
+        validation.set_issuer(&alternatives(&issuer.url));
         required.extend(["iss", "sub"]);
     }
     validation.set_required_spec_claims(&required);

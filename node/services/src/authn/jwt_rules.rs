@@ -20,7 +20,7 @@ pub(super) const SUPPORTED: [Algorithm; 9] = [
     Algorithm::EdDSA,
 ];
 /// Those of an issuer that names none.
-const DEFAULT: [Algorithm; 3] = [Algorithm::RS256, Algorithm::ES256, Algorithm::EdDSA];
+const DEFAULT: [Algorithm; 4] = [Algorithm::RS256, Algorithm::ES256, Algorithm::ES384, Algorithm::EdDSA];
 /// How far the clocks of issuer and node may be apart by default, in seconds.
 pub const LEEWAY_SECONDS: u64 = 60;
 

@@ -178,9 +178,7 @@ impl KeySets {
 
     /// Posts a token review, which is JSON, with `token` as the credential. Unauthenticated clients cause such requests, so their number is limited.
     pub(super) async fn ask(&self, (url, ca_pem): (&str, &str), token: &str, review: String) -> Result<Vec<u8>, Unanswered> {
-        check_address(url).map_err(Unanswered::Unreachable)?;
-        let turns = self.questions.at(url);
-        let _turn = tokio::time::timeout(TURN, turns.acquire()).await.map_err(|_| Unanswered::Busy)?;
+        let _turn = self.turn_at(url).await?;
         let post =
             |http: &reqwest::Client| http.post(url).bearer_auth(token).header("content-type", "application/json").body(review);
         let answer = self.send(ca_pem, post).await.map_err(Unanswered::Unreachable)?;
@@ -190,6 +188,13 @@ impl KeySets {
             reqwest::StatusCode::TOO_MANY_REQUESTS => Err(Unanswered::Busy),
             _ => whole(answer).await.map_err(Unanswered::Unreachable),
         }
+    }
+
+    /// Waits until one more login may be verified at `url`.
+    pub(super) async fn turn_at(&self, url: &str) -> Result<tokio::sync::OwnedSemaphorePermit, Unanswered> {
+        check_address(url).map_err(Unanswered::Unreachable)?;
+        let turn = tokio::time::timeout(TURN, self.questions.at(url).acquire_owned()).await;
+        turn.ok().and_then(Result::ok).ok_or(Unanswered::Busy)
     }
 
     /// Notes that an API server could not be reached.

@@ -1,5 +1,6 @@
 //! What proves who is calling, checked at the door: passwords, codes, certificates, signed tokens. What follows from it the domain decides.
 
+pub mod aws_iam;
 pub mod browsers;
 pub mod certificate;
 pub mod certificate_rules;

@@ -41,6 +41,9 @@ const OIDC: &str = "oidc";
 /// People whom a directory knows. Nothing is mounted from the start: somebody has to say where the directory is.
 const LDAP: &str = "ldap";
 
+/// IAM roles and users of AWS.
+pub(super) const AWS: &str = "aws";
+
 /// The policy that every token has in Vault. What it allows needs no policy in Holdfast.
 const DEFAULT: &str = "default";
 
@@ -55,7 +58,7 @@ const NAME_BYTES_MAX: usize = 256;
 
 /// Whether there is a way to log in of this type.
 pub(super) fn is_kind(kind: &str) -> bool {
-    BUILT_IN.contains(&kind) || [LDAP, OIDC].contains(&kind)
+    BUILT_IN.contains(&kind) || [AWS, LDAP, OIDC].contains(&kind)
 }
 
 /// Whether a request to this path logs somebody in. It needs no token.
@@ -242,7 +245,7 @@ pub(super) fn is_missing(vault: &Vault, call: &Call, rest: &str) -> bool {
         ("token", "roles") => token_roles::Role::own(vault, call, name).is_none(),
         ("approle", "role") => identity().is_none_or(|name| view.state.identity().machine(&name).is_none()),
         ("userpass", "users") => identity().is_none_or(|name| view.state.identity().user(&name).is_none()),
-        ("jwt" | "kubernetes" | OIDC, "role") => !elsewhere::has_role(vault, &mount, name),
+        ("jwt" | "kubernetes" | AWS | OIDC, "role") => !elsewhere::has_role(vault, &mount, name),
         _ => false,
     }
 }

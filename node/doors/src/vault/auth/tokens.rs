@@ -2,7 +2,7 @@
 
 use super::known::Holder;
 use super::token_creation::create;
-use super::{LDAP, Mount, OIDC, ROOT, granted, is_renewable, policies, seconds_left, token_roles};
+use super::{AWS, LDAP, Mount, OIDC, ROOT, granted, is_renewable, policies, seconds_left, token_roles};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
@@ -179,7 +179,7 @@ pub(super) fn role_of<'a>(logins: &'a BTreeMap<String, Entry>, token: &'a v1::To
 pub(super) fn place_of<'a>(logins: &'a BTreeMap<String, Entry>, kind: &'a str, name: &'a str) -> (Mount<'a>, &'a str) {
     let own = logins.iter().find_map(|(path, about)| {
         let mount = Mount::new(path, about);
-        let is_of_kind = mount.kind == kind || (kind == "jwt" && ["kubernetes", LDAP, OIDC].contains(&mount.kind));
+        let is_of_kind = mount.kind == kind || (kind == "jwt" && ["kubernetes", AWS, LDAP, OIDC].contains(&mount.kind));
         if !is_of_kind || mount.is_first() {
             return None;
         }

@@ -3,12 +3,13 @@
 use super::tuning::{no_mount, tuned};
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
-use crate::vault::auth::{SHELF, is_kind};
+use crate::vault::auth::{AWS, SHELF, is_kind};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{LEASE_SECONDS, VISIBILITY, add_remembered, described};
 use crate::vault::paths::to_holdfast;
 use crate::vault::shelf::{Entry, HOME, entry};
 use node_domain::mount_names::{names_overlap, start_of_names};
+use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::state::AuthMount;
 use serde_json::{Map, Value, json};
 
@@ -88,6 +89,9 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     let kind = call.text("type")?.unwrap_or_default();
     if !is_kind(&kind) || kind == "token" {
         return Err(Refusal::bad(format!("plugin not found in the catalog: {kind}")));
+    }
+    if kind == AWS {
+        vault.check_level(MAINTENANCE_LEVEL, "the aws auth method can be enabled")?;
     }
     // One that is there from the start can be enabled, once: scripts that set up a server do so.
     if vault.shelved(SHELF, path).is_some_and(|about| !about.contains_key("off")) || path == "token" {

@@ -1,5 +1,6 @@
 //! Logging in. What was shown is checked here, against this node's view; the decision checks that the view still stood.
 
+mod aws_iam;
 mod browsers;
 mod checked;
 mod directories;
@@ -8,6 +9,7 @@ mod kubernetes;
 mod settings;
 mod statement;
 
+pub use aws_iam::AwsIamLogin;
 pub use browsers::ShownCode;
 pub use directories::ShownToDirectory;
 
@@ -175,6 +177,9 @@ impl LoginService {
     }
 
     async fn verify(&self, issuer: &Issuer, text: &str) -> Result<jwt::Verified, Flaw> {
+        if issuer.is_aws_iam() {
+            return Err(Flaw::Wrong((FailedBy::Keys, "its callers must log in at its aws auth mount".to_owned())));
+        }
         if issuer.is_directory() {
             return Err(Flaw::Wrong((FailedBy::Keys, "its users must log in with a password".to_owned())));
         }

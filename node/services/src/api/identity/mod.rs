@@ -11,7 +11,7 @@ mod users;
 mod wrapping;
 
 pub(crate) use invitations::InvitationsService;
-pub use login::{LoginService, ShownCode, ShownToDirectory};
+pub use login::{AwsIamLogin, LoginService, ShownCode, ShownToDirectory};
 pub(crate) use machines::MachinesService;
 pub use roles::parse_issuer;
 pub(crate) use roles::{CertRolesService, IssuersService};

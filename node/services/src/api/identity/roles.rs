@@ -6,7 +6,9 @@ use crate::authn::key_sets;
 use crate::request::{Call, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_domain::identity::{CertRole, IdentityCommand, IdentityState, Issuer, IssuerKeys, NameGlob, OWN_KEYS, RoleUpdate};
+use node_domain::identity::{
+    AWS_IAM_KEYS, CertRole, IdentityCommand, IdentityState, Issuer, IssuerKeys, NameGlob, OWN_KEYS, RoleUpdate,
+};
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::limits;
 use node_domain::operation::Operation;
@@ -63,7 +65,7 @@ pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
         }
         v1::issuer::Keys::JwksUrl(url) => {
             check_size(url, limits::TEXT_BYTES_MAX)?;
-            if url != OWN_KEYS {
+            if url != OWN_KEYS && url != AWS_IAM_KEYS {
                 key_sets::check_address(url).map_err(unusable)?;
             }
             IssuerKeys::Url(url.clone())

@@ -1,7 +1,9 @@
 //! Roles of signed tokens: what clients say of a mount (whose tokens) and of a role (which of them) together is an issuer of Holdfast.
 
+use super::aws;
 use super::keys::key_set;
 use crate::vault::answer::Refusal;
+use crate::vault::auth::AWS;
 use crate::vault::call::Call;
 use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, say_nothing};
 use node_services::authn::browsers::FOUND as FOUND_PLACES;
@@ -64,6 +66,9 @@ pub(super) fn issuer(
     role: &Call,
     grants: v1::Grants,
 ) -> Result<Option<v1::Issuer>, Refusal> {
+    if kind == AWS {
+        return aws::issuer(name, mount, role, grants);
+    }
     if is_of_browser(kind, role)? {
         return of_browser(name, mount, role, grants);
     }
@@ -144,6 +149,9 @@ pub(super) fn is_said(kind: &str, mount: &Call, role: &Call, known: &Issuer) -> 
 
 /// Whose tokens a mount takes, for the setting [`Issuer::SOURCE`]. `None` where it takes none.
 pub(super) fn source(kind: &str, mount: &Call) -> Result<Option<String>, Refusal> {
+    if kind == AWS {
+        return Ok(aws::source(mount));
+    }
     let url = named_issuer(mount)?.unwrap_or_else(|| usual_issuer(kind));
     let keys = keys(mount)?.map(|(v1::issuer::Keys::Jwks(keys) | v1::issuer::Keys::JwksUrl(keys))| keys);
     Ok(keys.map(|keys| Issuer::source_of(&url, &keys)))

@@ -15,7 +15,7 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 pub(super) fn key_set(pems: &[String]) -> Result<String, String> {
     let read = |(at, pem): (usize, &String)| {
         one(pem.as_bytes())
-            .ok_or_else(|| format!("key {} is not a supported PEM public key: use RSA, Ed25519 or ECDSA P-256", at + 1))
+            .ok_or_else(|| format!("key {} is not a supported PEM public key: use RSA, Ed25519 or ECDSA P-256 or P-384", at + 1))
     };
     let keys = pems.iter().enumerate().map(read).collect::<Result<Vec<Value>, String>>()?;
     Ok(json!({ "keys": keys }).to_string())
@@ -33,7 +33,7 @@ fn one(pem: &[u8]) -> Option<Value> {
 /// A key without an id: each key of the set is tried, whatever id a token names.
 fn described(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
     // Logins take no signatures on other curves.
-    jwk::of_public_key(key).filter(|key| key["kty"] != "EC" || key["crv"] == "P-256")
+    jwk::of_public_key(key).filter(|key| key["kty"] != "EC" || key["crv"] == "P-256" || key["crv"] == "P-384")
 }
 
 #[cfg(test)]
@@ -51,7 +51,8 @@ mod tests {
         let parsed = key_sets::parse(set.as_bytes()).unwrap();
         assert!(parsed.keys[0] == parsed.keys[2] && parsed.keys[0] != parsed.keys[1]);
         assert!(parsed.keys.iter().all(|key| key.common.key_id.is_none()), "each may have signed every token");
-        for bad in [pair(&PKCS_ECDSA_P384_SHA384).public_key_pem(), "no key".to_owned(), String::new()] {
+        assert!(key_set(&[pair(&PKCS_ECDSA_P384_SHA384).public_key_pem()]).is_ok());
+        for bad in [pair(&rcgen::PKCS_ECDSA_P521_SHA512).public_key_pem(), "no key".to_owned(), String::new()] {
             assert!(
                 key_set(&[edwards.public_key_pem(), bad]).unwrap_err().starts_with("key 2 is not a supported PEM public key")
             );

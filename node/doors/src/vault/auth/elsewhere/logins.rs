@@ -3,7 +3,7 @@
 use super::{MOUNTS, ROLES, certificates, naming, role_names};
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::auth::known::meet;
-use crate::vault::auth::{Mount, granted, not_logged_in};
+use crate::vault::auth::{AWS, Mount, granted, not_logged_in};
 use crate::vault::call::Call;
 use crate::vault::{Vault, client};
 use node_domain::identity::Issuer;
@@ -83,6 +83,9 @@ pub(super) async fn let_in(
             metadata.extend(value.map(|value| (format!("service_account_{key}"), value)));
         }
     }
+    if own.kind == AWS {
+        metadata.extend(claims.clone());
+    }
     metadata.insert("role".to_owned(), json!(role));
     Ok(granted(vault, &made.token, &token, metadata.into(), call.now))
 }
@@ -112,7 +115,7 @@ fn issuer(vault: &Vault, mount: &Mount<'_>, role: &str) -> String {
     let named = [own.as_str(), role, mount.kind]
         .into_iter()
         .find(|name| IdentityName::parse(name).is_ok_and(|name| identity.issuer(&name).is_some()));
-    let mut all = identity.issuers().filter(|issuer| !issuer.is_directory() && !issuer.is_of_browser());
+    let mut all = identity.issuers().filter(|issuer| !issuer.is_interactive() && !issuer.is_aws_iam());
     let only = || all.next().filter(|_| all.next().is_none()).map(|issuer| issuer.name.to_string());
     named.map(str::to_owned).or_else(only).unwrap_or(own)
 }

@@ -1,9 +1,10 @@
-//! Logins of those who are known elsewhere: by a signed token (`jwt`, `kubernetes`), in a browser (`oidc`), by a client certificate (`cert`), or by a
-//! password that a directory knows (`ldap`).
+//! Logins of those who are known elsewhere: by a signed token (`jwt`, `kubernetes`), in a browser (`oidc`), by a client certificate (`cert`), by a
+//! password that a directory knows (`ldap`), or by a request signed with AWS credentials (`aws`).
 //!
 //! A role is an issuer or a certificate role of Holdfast. What a client says of roles and mounts is kept beside that, and comes back as it was.
 
 mod authors;
+mod aws;
 mod browsers;
 mod certificates;
 mod config_validation;
@@ -25,7 +26,7 @@ pub(super) use directories::principal_of;
 pub(super) use naming::{principals_of, warning_for_alias};
 
 use super::grants::{grants_of_role, show_as_older, show_role, written};
-use super::{LDAP, Mount, NAME, await_policies, has_browsers, only_without_namespace, role_updates, token_settings};
+use super::{AWS, LDAP, Mount, NAME, await_policies, has_browsers, only_without_namespace, role_updates, token_settings};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
@@ -181,24 +182,31 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
     if mount.kind == LDAP {
         return directories::answer(vault, call, mount, rest).await;
     }
+    if mount.kind == AWS {
+        return aws::answer(vault, call, mount, rest).await;
+    }
     let (area, name) = rest.split_once('/').unwrap_or((rest, ""));
     let of_roles = if mount.kind == "cert" { "certs" } else { "role" };
     match (area, name.trim_end_matches('/'), call.verb) {
         ("login", "", Verb::Write) => logins::log_in(vault, call, mount).await,
-        ("config", "", Verb::Read) => {
-            let said = said_of(vault, call, MOUNTS, mount.path).await?.ok_or_else(Refusal::missing)?;
-            Ok(Answer::data(responses::shown(mount.kind, said)))
-        }
+        ("config", "", Verb::Read) => read_config(vault, call, mount).await,
         ("config", "", Verb::Write) => set_mount(vault, call, mount).await,
-        (area, "", Verb::List) if area == of_roles => {
-            client!(call.asker(), issuers_client::IssuersClient).list(v1::ListIssuersRequest {}).await?;
-            Answer::keys(names(vault, mount).iter().map(|name| mount.written_name(vault, name)).collect())
-        }
+        (area, "", Verb::List) if area == of_roles => list_roles(vault, call, mount).await,
         (area, name, _) if area == of_roles && !name.is_empty() && !name.contains('/') => one(vault, call, mount, name).await,
         ("oidc", part, _) if has_browsers(mount.kind) => browsers::answer(vault, call, mount, part).await,
         ("crls", ..) => Err(Refusal::bad("certificate revocation is configured on each node in Holdfast: set tls.client_crl")),
         _ => Err(Refusal::unsupported_path()),
     }
+}
+
+async fn read_config(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
+    let said = said_of(vault, call, MOUNTS, mount.path).await?.ok_or_else(Refusal::missing)?;
+    Ok(Answer::data(responses::shown(mount.kind, said)))
+}
+
+async fn list_roles(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
+    client!(call.asker(), issuers_client::IssuersClient).list(v1::ListIssuersRequest {}).await?;
+    Answer::keys(names(vault, mount).iter().map(|name| mount.written_name(vault, name)).collect())
 }
 
 /// The roles of a mount.
@@ -262,7 +270,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
     let is_cut = added(call, Some(before.clone())) != added(call, Some(kept));
     let is_other = role.is_other(about.as_slice(), &call.with_body(before.clone())).unwrap_or(true);
     // A role that was made by other means is not taken over. One that was changed by them has to be written whole.
-    let says_whom = ["cert", "kubernetes"].contains(&role.mount.kind) || call.field("role_type").is_some();
+    let says_whom = ["cert", "kubernetes", AWS].contains(&role.mount.kind) || call.field("role_type").is_some();
     if is_other && !(says_whom && vault.shelved(ROLES, &role.kept_at()).is_some()) {
         let name = role.identity();
         let why = format!(
@@ -285,6 +293,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
     let named_by = named_by.unwrap_or_default();
     let warning = match role.mount.kind {
         "cert" => certificates::warning(vault, &whole),
+        AWS => aws::warning(about.as_ref(), &whole),
         "kubernetes" => kubernetes::warning(about.as_ref(), &whole),
         _ => naming::warning(&named_by).filter(|_| naming::has_aliases(vault, role.mount)),
     };

@@ -1,10 +1,10 @@
 //! Writes the configuration of a mount, and applies it to the mount's roles.
 
 use super::role_settings::added;
-use super::{MOUNTS, Role, browsers, config_validation, issuers, kubernetes, names, said_of, schema};
+use super::{MOUNTS, Role, aws, browsers, config_validation, issuers, kubernetes, names, said_of, schema};
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
-use crate::vault::auth::{Mount, has_browsers, only_without_namespace};
+use crate::vault::auth::{AWS, Mount, has_browsers, only_without_namespace};
 use crate::vault::call::Call;
 use crate::vault::shelf::entry;
 use node_domain::identity::Issuer;
@@ -15,10 +15,11 @@ pub(super) async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> 
     only_without_namespace(call)?;
     vault.check_may(call, "identities", "", mount.path).await?;
     let call = &schema::mount(mount.kind, call).map_err(Refusal::recorded)?;
-    let has_before = mount.kind == "cert" || !names(vault, mount).is_empty();
+    let has_before = ["cert", AWS].contains(&mount.kind) || !names(vault, mount).is_empty();
     let before = if has_before { said_of(vault, call, MOUNTS, mount.path).await? } else { None };
     let said = match mount.kind {
         "cert" => added(call, before.clone()),
+        AWS => aws::checked_config(call, added(call, before.clone())).map_err(Refusal::recorded)?,
         // As in Vault, all of it is said anew.
         kind => config_validation::checked(vault, kind, call).await.map_err(Refusal::recorded)?,
     };

@@ -2,8 +2,8 @@
 
 use super::{ROLES, names};
 use crate::vault::Vault;
-use crate::vault::auth::Mount;
 use crate::vault::auth::tokens::role_of;
+use crate::vault::auth::{AWS, Mount};
 use crate::vault::shelf::Entry;
 use node_domain::State;
 use node_domain::identity::{Issuer, certificate_principal, jwt_principal};
@@ -75,6 +75,7 @@ fn name_of(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<String, Val
         return token.principal.splitn(3, '/').nth(2).map(str::to_owned);
     }
     let named = match (kind, role.get(NAMED_BY).map_or("", String::as_str)) {
+        (AWS, _) => claims.get("canonical_arn"),
         ("kubernetes", "serviceaccount_name") => {
             let subject = claims.get(SUBJECT)?.as_str()?;
             return Some(subject.trim_start_matches("system:serviceaccount:").replacen(':', "/", 1));
@@ -100,7 +101,7 @@ pub(in crate::vault::auth) fn principals_of(vault: &Vault, mount: &Mount<'_>, na
     let is_named_so = |role: &String| {
         let about = vault.shelved(ROLES, &format!("{}/{role}", mount.path)).unwrap_or_default();
         let is_by_subject = || about.get(NAMED_BY).is_some_and(|claim| claim == SUBJECT);
-        mount.kind == "cert" || (is_by_subject() && is_own(role))
+        mount.kind == "cert" || ((mount.kind == AWS || is_by_subject()) && is_own(role))
     };
     let principal = |role: String| {
         let role = IdentityName::parse(&mount.identity(&role)).ok()?;

@@ -1,5 +1,6 @@
 //! The settings of mounts and roles as a read returns them: what was stored, with Vault's defaults for the rest.
 
+use crate::vault::auth::AWS;
 use node_services::authn::kubernetes::{REVIEWER_SET, checks_issuer};
 use serde_json::{Map, Value, json};
 
@@ -27,6 +28,14 @@ pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
             ("disable_local_ca_jwt", json!(false)),
             (REVIEWER_SET, json!(false)),
         ],
+        AWS => vec![
+            ("access_key", json!("")),
+            ("endpoint", json!("")),
+            ("iam_endpoint", json!("")),
+            ("max_retries", json!(-1)),
+            ("sts_endpoint", json!("")),
+            ("sts_region", json!("")),
+        ],
         "cert" => vec![("disable_binding", json!(false)), ("enable_identity_alias_metadata", json!(false))],
         _ => vec![
             ("bound_issuer", json!("")),
@@ -52,6 +61,7 @@ pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
 /// What was said of a role, and what holds where nothing was.
 pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String, Value> {
     let usual: Vec<(&str, Value)> = match kind {
+        AWS => vec![("auth_type", json!("iam")), ("resolve_aws_unique_ids", json!(false))],
         "kubernetes" => {
             vec![("alias_name_source", json!("serviceaccount_uid")), ("bound_service_account_namespace_selector", json!(""))]
         }
@@ -78,6 +88,7 @@ pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String
         ],
     };
     let lists = [
+        "bound_iam_principal_arn",
         "bound_service_account_names",
         "bound_service_account_namespaces",
         "bound_audiences",

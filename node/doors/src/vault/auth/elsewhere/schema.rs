@@ -1,9 +1,10 @@
-//! The settings that JWT, Kubernetes and certificate mounts and their roles have.
+//! The settings that JWT, Kubernetes, AWS and certificate mounts and their roles have.
 //!
 //! These are stored as the client wrote them and used later, so reading them says nothing about their use. Unknown fields are not
 //! stored: a misspelt limit that is read back looks like one that applies.
 
 use crate::vault::answer::Refusal;
+use crate::vault::auth::AWS;
 use crate::vault::call::Call;
 use node_services::authn::jwt_rules::{LEEWAY_SECONDS, is_supported};
 use rustls::RootCertStore;
@@ -22,6 +23,11 @@ const KUBERNETES_ROLE: &str = "alias_name_source audience bound_service_account_
 const JWT_ROLE: &str = "allowed_redirect_uris bound_audiences bound_claims bound_claims_type bound_subject callback_mode \
     claim_mappings clock_skew_leeway expiration_leeway groups_claim max_age mfa_claims not_before_leeway oauth2_metadata oidc_scopes \
     role_type user_claim user_claim_json_pointer";
+const AWS_ROLE: &str = "auth_type bound_iam_principal_arn resolve_aws_unique_ids";
+/// Restrictions that Vault checks by asking EC2.
+const EC2_BINDINGS: &str = "bound_account_id bound_ami_id bound_ec2_instance_id bound_iam_instance_profile_arn bound_iam_role_arn \
+    bound_region bound_subnet_id bound_vpc_id inferred_aws_region inferred_entity_type role_tag";
+const AWS_MOUNT: &str = "iam_server_id_header_value sts_endpoint use_sts_region_from_client";
 const KUBERNETES_MOUNT: &str =
     "disable_iss_validation disable_local_ca_jwt issuer kubernetes_ca_cert kubernetes_host pem_keys token_reviewer_jwt";
 const JWT_MOUNT: &str = "bound_issuer default_role jwks_ca_pem jwks_url jwt_supported_algs jwt_validation_pubkeys oidc_client_id \
@@ -44,6 +50,11 @@ const UNUSED_CERTIFICATE_MOUNT: &Unused = &[
     ("enable_identity_alias_metadata", "aliases get no metadata from certificates"),
     ("ocsp_cache_size", "OCSP is not used"),
 ];
+const UNUSED_AWS_MOUNT: &Unused = &[
+    ("allowed_sts_header_values", "only the headers that AWS SDKs sign are sent to STS"),
+    ("endpoint iam_endpoint max_retries", "EC2 and IAM are never called"),
+    ("sts_region", "the region is that of each login's signature"),
+];
 const UNUSED_JWT_MOUNT: &Unused = &[
     ("override_allowed_server_names", "the provider's certificate must be valid for the host in its URL"),
     ("namespace_in_state oidc_response_mode", "the provider always responds in the query of the redirect URI"),
@@ -57,6 +68,10 @@ const LEEWAYS: [&str; 3] = ["clock_skew_leeway", "expiration_leeway", "not_befor
 pub(super) fn role(kind: &str, call: &Call) -> Result<Call, Refusal> {
     let (used, unused): (&str, &Unused) = match kind {
         "cert" => (CERTIFICATE_ROLE, UNUSED_CERTIFICATE_ROLE),
+        AWS => {
+            check_aws_role(call)?;
+            (AWS_ROLE, &[])
+        }
         "kubernetes" => (KUBERNETES_ROLE, &[]),
         _ => (JWT_ROLE, UNUSED_JWT_ROLE),
     };
@@ -97,12 +112,26 @@ pub(super) fn warn_of_jwt_role(call: &Call, role: &Call) -> Result<(), Refusal> 
 pub(super) fn mount(kind: &str, call: &Call) -> Result<Call, Refusal> {
     Ok(call.rewritten(match kind {
         "cert" => known(call, &[], UNUSED_CERTIFICATE_MOUNT),
+        AWS => known(call, &[AWS_MOUNT], UNUSED_AWS_MOUNT),
         "kubernetes" => known(call, &[KUBERNETES_MOUNT], &[]),
         _ => {
             check_jwt_mount(call)?;
             known(call, &[JWT_MOUNT], UNUSED_JWT_MOUNT)
         }
     }))
+}
+
+fn check_aws_role(call: &Call) -> Result<(), Refusal> {
+    let advice = "Holdfast calls neither EC2 nor IAM: use auth_type=iam with bound_iam_principal_arn";
+    if call.nonempty_text("auth_type")?.is_some_and(|kind| kind != "iam") {
+        return Err(Refusal::bad(format!("this auth_type is not supported. {advice}")));
+    }
+    for name in ["allow_instance_migration", "disallow_reauthentication", "resolve_aws_unique_ids"] {
+        if call.is_on(name)? {
+            return Err(Refusal::bad(format!("{name} is not supported. Holdfast calls neither EC2 nor IAM: set it to false")));
+        }
+    }
+    call.refuse_any(&Vec::from_iter(EC2_BINDINGS.split(' ')), advice)
 }
 
 fn check_jwt_mount(call: &Call) -> Result<(), Refusal> {

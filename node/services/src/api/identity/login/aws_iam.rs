@@ -1,0 +1,115 @@
+//! Logins at an `aws` mount. Its roles are issuers, so the decision and the record are those of a JWT login.
+
+use super::checked::Checked;
+use super::{LoginService, TRIES};
+use crate::authn::aws_iam::{CallerIdentity, Failure, SignedRequest, Sts};
+use crate::authn::jwt::check_bound;
+use crate::request::{Asked, Call, Caller, Reply};
+use node_core::status::Refused;
+use node_domain::identity::{FailedBy, JwtLogin, LoginCommand};
+use node_domain::ids::{IdentityName, TokenHash};
+use node_domain::operation::Operation;
+use node_domain::{Rejection, State};
+use proto::v1;
+use serde_json::{Map, Value};
+
+/// How long an answer of STS is valid. The decision follows at once.
+const VALID_MS: u64 = 60_000;
+/// Stands for the role in the record of a login that names none, and fails before its caller is known.
+const UNNAMED_ROLE: &str = "unnamed";
+
+/// A login request.
+pub struct AwsIamLogin {
+    /// Where the settings of the mount are stored.
+    pub settings: String,
+    /// `None`: the role with the name of the IAM role or user.
+    pub role: Option<String>,
+    /// The proof of identity.
+    pub request: SignedRequest,
+}
+
+impl Asked for AwsIamLogin {}
+
+/// Gives the name of the issuer that is the mount's role of a name.
+type IssuerOf<'a> = &'a (dyn Fn(&str) -> String + Sync);
+
+impl LoginService {
+    /// Logs in the IAM role or user that signed the request.
+    pub async fn aws_iam(&self, call: Call<AwsIamLogin>, issuer_of: IssuerOf<'_>) -> Reply<(v1::LoginResponse, CallerIdentity)> {
+        let (caller, login) = self.0.receive_login(call, Operation::LoginJwt);
+        let drawn = self.draw();
+        let mut tries = TRIES;
+        loop {
+            tries -= 1;
+            let (command, instead, identity) = match self.check_aws_iam(&login, issuer_of, &caller, drawn.hash).await {
+                Ok((Checked { command, instead, .. }, identity)) => (Ok(command), instead, identity),
+                Err(rejection) => (Err(rejection), None, None),
+            };
+            // STS may have used up the call's deadline, so the record has its own.
+            match self.log_in(&caller.again(), &login, command, &drawn).await? {
+                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(Rejection::NotLoggedIn(_)) => {
+                    let general = "the role does not exist, or does not allow this IAM principal; the audit log has the cause";
+                    return Err(instead.unwrap_or_else(|| Refused::unauthenticated(general)));
+                }
+                outcome => return Ok((outcome?, identity.expect("only the login of an identified caller is accepted"))),
+            }
+        }
+    }
+
+    async fn check_aws_iam(
+        &self,
+        login: &AwsIamLogin,
+        issuer_of: IssuerOf<'_>,
+        caller: &Caller,
+        token: TokenHash,
+    ) -> Result<(Checked, Option<CallerIdentity>), Rejection> {
+        caller.admitted()?;
+        let view = self.0.view();
+        let named = IdentityName::parse(&issuer_of(login.role.as_deref().unwrap_or(UNNAMED_ROLE)))?;
+        let Some(sts) = self.0.opened_words(&view, &login.settings).await?.as_ref().and_then(Sts::of) else {
+            let why = "the mount is not configured: an administrator must set iam_server_id_header_value in config/client";
+            return Ok((unidentified(&view.state, named, Failure::Invalid(why)), None));
+        };
+        let identity = match sts.identify(&self.0.authn.key_sets, &login.request).await {
+            Ok(identity) => identity,
+            Err(failure) => return Ok((unidentified(&view.state, named, failure), None)),
+        };
+        let name = if login.role.is_some() { named } else { IdentityName::parse(&issuer_of(&identity.principal.name))? };
+        let subject = identity.principal.to_string();
+        let claims = Map::from_iter([("sub".to_owned(), Value::from(subject.as_str()))]);
+        // Settings count only once they are in the issuer, which needs the permission to grant its policies.
+        let issuer = view.state.identity().issuer(&name);
+        let issuer =
+            issuer.filter(|issuer| issuer.is_aws_iam() && issuer.url == sts.endpoint && issuer.audience == sts.server_id);
+        let why = match issuer {
+            Some(issuer) if check_bound(issuer, &claims).is_ok() => {
+                let (id, expires) = (identity.session.clone(), self.0.authn.clock.now().plus_ms(VALID_MS));
+                let accepted = JwtLogin { issuer: name, version: issuer.version, subject, id, expires, token };
+                return Ok((Checked::plain(LoginCommand::Jwt(accepted)), Some(identity)));
+            }
+            Some(_) => format!("{subject} is not in the role's bound_iam_principal_arn"),
+            None => format!("{subject} asked for a role that does not exist, or was changed outside its mount"),
+        };
+        Ok((refused(&view.state, name, FailedBy::Claims, &why, None), None))
+    }
+}
+
+/// These causes say nothing about roles, so the caller is told.
+fn unidentified(state: &State, issuer: IdentityName, failure: Failure) -> Checked {
+    let why = match failure {
+        Failure::Invalid(why) => why.to_owned(),
+        Failure::Rejected(code) => format!("AWS STS rejected the signed request: {code}"),
+        Failure::Unavailable(cause) => {
+            tracing::warn!(%issuer, cause, "AWS STS cannot verify a login");
+            let why = "AWS STS cannot verify the login now; try again. The node's log has the cause";
+            return refused(state, issuer, FailedBy::Keys, why, Some(Refused::unavailable(why)));
+        }
+    };
+    refused(state, issuer, FailedBy::Signature, &why, Some(Refused::unauthenticated(why.clone())))
+}
+
+fn refused(state: &State, issuer: IdentityName, cause: FailedBy, why: &str, instead: Option<Refused>) -> Checked {
+    let version = state.identity().issuer(&issuer).map_or(0, |known| known.version);
+    Checked::refused(state, LoginCommand::JwtRefused { issuer, version, cause }, why, instead)
+}

@@ -1,0 +1,83 @@
+//! Verifies an AWS identity: the caller signs a `GetCallerIdentity` request, and this node sends it to STS. No answer is cached.
+
+mod reply;
+mod request;
+
+pub use reply::CallerIdentity;
+pub use request::SignedRequest;
+
+use super::key_sets::{KeySets, body};
+use proto_cloud::aws::partition::Partition;
+use serde_json::{Map, Value};
+
+/// The setting of a mount with the value that callers must sign.
+pub const SERVER_ID: &str = "iam_server_id_header_value";
+/// As an endpoint, it stands for the public one of the signature's region. It accepts only `us-east-1` itself.
+const GLOBAL_ENDPOINT: &str = "https://sts.amazonaws.com";
+
+/// The settings of an `aws` mount.
+pub struct Sts {
+    /// May contain `{region}`.
+    pub endpoint: String,
+    /// It keeps another service that receives such requests from replaying them here.
+    pub server_id: String,
+}
+
+/// Why a request proves no identity.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Failure {
+    /// The caller has to correct this.
+    Invalid(&'static str),
+    /// STS answered with this error code.
+    Rejected(String),
+    /// STS gave no usable answer, for this cause.
+    Unavailable(String),
+}
+
+impl Sts {
+    /// `None` if they lack the server id.
+    #[must_use]
+    pub fn of(settings: &Map<String, Value>) -> Option<Sts> {
+        let text = |name: &str| settings.get(name).and_then(Value::as_str).map(str::trim).filter(|text| !text.is_empty());
+        let endpoint = text("sts_endpoint").unwrap_or(GLOBAL_ENDPOINT).trim_end_matches('/').to_owned();
+        Some(Sts { endpoint, server_id: text(SERVER_ID)?.to_owned() })
+    }
+
+    /// Where a request goes that was signed for `region`. Nothing else in it affects the address.
+    #[must_use]
+    pub fn url(&self, region: &str) -> String {
+        if self.endpoint == GLOBAL_ENDPOINT {
+            return format!("https://sts.{region}.{}/", Partition::of(region).dns_suffix);
+        }
+        format!("{}/", self.endpoint.replace("{region}", region))
+    }
+
+    pub(crate) async fn identify(&self, sets: &KeySets, signed: &SignedRequest) -> Result<CallerIdentity, Failure> {
+        let request::Validated { region, headers, form } = signed.validate(self)?;
+        let url = self.url(&region);
+        let _turn = sets.turn_at(&url).await.map_err(|why| Failure::Unavailable(format!("{why:?}")))?;
+        let post = |http: &reqwest::Client| http.post(url.as_str()).headers(headers).body(form);
+        let answer = sets.send("", post).await.map_err(Failure::Unavailable)?;
+        let status = answer.status().as_u16();
+        let xml = body(answer).await.map_err(Failure::Unavailable)?;
+        let identity = reply::parse(status, &String::from_utf8_lossy(&xml))?;
+        // Partitions have different operators, so none vouches for another's accounts.
+        if identity.principal.partition != Partition::of(&region).name {
+            return Err(Failure::Unavailable("the answer names an identity of another partition".to_owned()));
+        }
+        Ok(identity)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_address_follows_from_the_region_and_its_partition() {
+        let sts = Sts::of(&Map::from_iter([(SERVER_ID.to_owned(), Value::from("holdfast"))])).unwrap();
+        assert_eq!(sts.url("eu-west-1"), "https://sts.eu-west-1.amazonaws.com/");
+        assert_eq!(sts.url("cn-north-1"), "https://sts.cn-north-1.amazonaws.com.cn/");
+        assert_eq!(sts.url("eusc-de-east-1"), "https://sts.eusc-de-east-1.amazonaws.eu/");
+    }
+}
