@@ -1,10 +1,12 @@
 """The same backup tests for each object store. `ops/test.sh buckets` runs them."""
 
+import json
 import os
 import re
+import ssl
 import subprocess
 from pathlib import Path
-from unittest import mock
+from unittest import mock, skipUnless
 
 from support import Case, testkit, until
 from testkit import buckets
@@ -80,6 +82,21 @@ class Conformance:
         listed = self.cluster().attempt("snapshot", "list", "--from", self.location.replace("backups", "missing"))
         self.assertNotEqual(listed.returncode, 0)
         self.assertRegex(listed.stderr, "NoSuchBucket|ContainerNotFound")
+
+
+@skipUnless("HOLDFAST_TEST_ACCOUNT" in os.environ, "cluster-tests/cloud/conformance.py runs it")
+class Account(Conformance, Case):
+    # A bucket of another name could be somebody else's.
+    test_a_missing_bucket_is_not_an_empty_backup = None
+
+    def setUp(self):
+        super().setUp()
+        self.location = f"{json.loads(os.environ.get('HOLDFAST_TEST_ACCOUNT'))['location']}/{self._testMethodName}"
+        # The caller's credentials and CAs, but not the address or token of their own Holdfast.
+        is_passed = re.compile(r"(?i)HOLDFAST_(S3|AZURE|GCS)_|(AWS|AZURE|GOOGLE|GCE|IDENTITY)_|\w+_PROXY$|HOME$").match
+        self.variables = {name: value for name, value in os.environ.items() if is_passed(name)}
+        self.variables["SSL_CERT_FILE"] = ssl.get_default_verify_paths().cafile or self.fail("set SSL_CERT_FILE to your CAs")
+        self.enterContext(mock.patch.dict(os.environ, self.variables | {"PATH": os.environ["PATH"]}, clear=True))
 
 
 class Azure(Conformance, Bucket):

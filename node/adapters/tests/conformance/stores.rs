@@ -1,5 +1,6 @@
 //! One suite for every secret store: against the real OpenBao, moto, and the strict fakes in `cluster-tests/drills/stores`.
 
+mod account;
 mod aws;
 mod azure;
 mod cases;
@@ -7,6 +8,7 @@ mod faults;
 mod gcp;
 mod logins;
 mod moto;
+mod prefixed;
 mod responses;
 mod rules;
 mod server;

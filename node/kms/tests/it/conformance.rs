@@ -11,6 +11,8 @@ pub(crate) struct World<'a> {
     pub(crate) again: &'a dyn Kms,
     /// The same service with another key.
     pub(crate) other_key: &'a dyn Kms,
+    /// Whether a ciphertext names a version that only its own key has, as in Key Vault.
+    pub(crate) has_unique_versions: bool,
     /// A key that is disabled, where the service can disable one.
     pub(crate) disabled: Option<&'a dyn Kms>,
     /// A key that does not exist.
@@ -46,6 +48,9 @@ async fn nothing_else_decrypts(world: &World<'_>) {
     let elsewhere = world.kms.decrypt(&encrypted, &Context::of_cluster([2; 16])).await;
     assert!(matches!(elsewhere, Err(KmsError::Mismatch { .. })), "another cluster: {elsewhere:?}");
     let other = world.other_key.decrypt(&encrypted, &context).await;
+    if world.has_unique_versions && matches!(other, Err(KmsError::UnknownKey { .. })) {
+        return;
+    }
     // AWS says IncorrectKeyException; moto denies access. Nothing is decrypted either way, and asking again does not help.
     assert!(matches!(other, Err(KmsError::Mismatch { .. } | KmsError::NotAllowed { .. })), "another key: {other:?}");
 }

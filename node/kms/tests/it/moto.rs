@@ -27,6 +27,7 @@ async fn aws_kms_conforms() {
         kms: &connect(&key, &endpoint).await,
         again: &connect("alias/holdfast", &endpoint).await,
         other_key: &connect(&other, &endpoint).await,
+        has_unique_versions: false,
         // moto encrypts with a disabled key as well; `what_the_service_refuses` covers what AWS says.
         disabled: None,
         unknown: &connect("00000000-0000-0000-0000-000000000000", &endpoint).await,

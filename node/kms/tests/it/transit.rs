@@ -87,6 +87,7 @@ async fn the_transit_engine_conforms() {
         kms: &seal,
         again: &with("transit/seal"),
         other_key: &derived,
+        has_unique_versions: false,
         disabled: Some(&with("transit/disabled")),
         unknown: &with("transit/misspelled"),
         unreachable: &client(&format!("http://{}", closed.local_addr().unwrap()), "token", "transit/seal"),
