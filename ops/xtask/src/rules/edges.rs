@@ -19,7 +19,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("storage-crypto", Some(&[])),
     ("proto-proof", Some(&["proto-record", "storage-crypto"])),
     ("storage", Some(&["storage-crypto", "proto-record"])),
-    ("storage-backup", Some(&["storage", "storage-crypto"])),
+    ("storage-backup", Some(&["proto-cloud", "storage", "storage-crypto"])),
     ("raft", Some(&["storage", "storage-crypto", "proto", "proto-record"])),
     ("node-domain", Some(&["proto-record"])),
     ("node-domain-tests", Some(&["node-domain", "proto-record"])),

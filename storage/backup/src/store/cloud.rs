@@ -19,6 +19,8 @@ pub(super) enum SettingsError {
     CredentialsInUrl,
     #[error("unknown variable {0}")]
     UnknownVariable(String),
+    #[error("there are no credentials, and AWS_EC2_METADATA_DISABLED is set: set HOLDFAST_S3_ACCESS_KEY_ID and its secret")]
+    MetadataDisabled,
     #[error("it names no container")]
     NoContainer,
     #[error("it names no storage account: set HOLDFAST_AZURE_ACCOUNT_NAME, or give the container's https:// URL")]
@@ -88,7 +90,9 @@ fn client(
         return Err(SettingsError::CredentialsInUrl);
     }
     let (objects, prefix): (Arc<dyn ObjectStore>, &str) = match url.scheme() {
-        "s3" => (Arc::new(s3::builder(variables)?.with_url(url.as_str()).build()?), url.path()),
+        "s3" => {
+            (Arc::new(s3::builder(url.host_str().unwrap_or_default(), variables)?.with_url(url.as_str()).build()?), url.path())
+        }
         "gs" => (Arc::new(gcs::client(url, variables)?), url.path()),
         _ => {
             let (builder, prefix) = azure::builder(url, variables)?;

@@ -1,9 +1,10 @@
 //! Amazon S3, and stores with its API.
 
 use super::cloud::{REQUEST_TIMEOUT, SettingsError, Variables, retries};
-use crate::variables::S3_VARIABLES;
+use crate::variables::{S3_VARIABLES, bare_value};
 use object_store::ClientConfigKey;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
+use proto_cloud::aws::partition::Partition;
 
 const VARIABLES: Variables<Key> = Variables { own: S3_VARIABLES, standard: "AWS_", key, group };
 
@@ -20,13 +21,55 @@ fn group(key: Key) -> Option<u8> {
     }
 }
 
-pub(super) fn builder(variables: impl Iterator<Item = (String, String)>) -> Result<AmazonS3Builder, SettingsError> {
-    let defaults = AmazonS3Builder::new()
-        .with_config(Key::Client(ClientConfigKey::Timeout), REQUEST_TIMEOUT)
-        .with_retry(retries())
-        // Buckets whose objects are locked take nothing without a checksum.
-        .with_checksum_algorithm(Checksum::SHA256);
-    Ok(VARIABLES.read(variables)?.into_iter().fold(defaults, |builder, (key, value)| builder.with_config(key, value)))
+pub(super) fn builder(bucket: &str, variables: impl Iterator<Item = (String, String)>) -> Result<AmazonS3Builder, SettingsError> {
+    let variables: Vec<(String, String)> = variables.collect();
+    let is_on =
+        |wanted: &str| variables.iter().any(|(name, value)| name == wanted && bare_value(value).eq_ignore_ascii_case("true"));
+    let mut settings = VARIABLES.read(variables.iter().cloned())?;
+    // Buckets with Object Lock take nothing without a checksum, and some other stores nothing with one.
+    if !settings.iter().any(|(key, _)| *key == Key::Checksum) {
+        settings.push((Key::Checksum, "sha256".to_owned()));
+    }
+    settings.retain(|(key, value)| *key != Key::Checksum || !value.eq_ignore_ascii_case("none"));
+    let defaults =
+        AmazonS3Builder::new().with_config(Key::Client(ClientConfigKey::Timeout), REQUEST_TIMEOUT).with_retry(retries());
+    let builder = settings.into_iter().fold(defaults, |builder, (key, value)| builder.with_config(key, value));
+    if is_on("AWS_EC2_METADATA_DISABLED") && needs_instance_role(&builder) {
+        return Err(SettingsError::MetadataDisabled);
+    }
+    Ok(with_endpoints(builder, bucket, is_on("AWS_USE_FIPS_ENDPOINT")))
+}
+
+fn needs_instance_role(builder: &AmazonS3Builder) -> bool {
+    let sources: [&[Key]; 4] = [
+        &[Key::AccessKeyId],
+        &[Key::WebIdentityTokenFile, Key::RoleArn],
+        &[Key::ContainerCredentialsRelativeUri],
+        &[Key::ContainerCredentialsFullUri, Key::ContainerAuthorizationTokenFile],
+    ];
+    let is_signed = builder.get_config_value(&Key::SkipSignature).as_deref() == Some("false");
+    is_signed && !sources.iter().any(|keys| keys.iter().all(|key| builder.get_config_value(key).is_some()))
+}
+
+/// The library knows only the ordinary endpoints below `amazonaws.com`. One that the user has set is kept.
+fn with_endpoints(mut builder: AmazonS3Builder, bucket: &str, is_fips: bool) -> AmazonS3Builder {
+    let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| "us-east-1".to_owned());
+    let (domain, fips) = (Partition::of(&region).dns_suffix, if is_fips { "-fips" } else { "" });
+    if !is_fips && domain == "amazonaws.com" {
+        return builder;
+    }
+    if builder.get_config_value(&Key::StsEndpoint).is_none() {
+        // In GovCloud, the ordinary address of STS is its FIPS endpoint.
+        let fips = if region.starts_with("us-gov-") { "" } else { fips };
+        builder = builder.with_config(Key::StsEndpoint, format!("https://sts{fips}.{region}.{domain}"));
+    }
+    if [Key::Endpoint, Key::S3Endpoint].iter().any(|key| builder.get_config_value(key).is_some()) {
+        return builder;
+    }
+    // FIPS endpoints need the bucket in the host name. The certificate covers no bucket with a dot there.
+    let is_in_host = is_fips || !bucket.contains('.');
+    let start = if is_in_host { format!("{bucket}.") } else { String::new() };
+    builder.with_virtual_hosted_style_request(is_in_host).with_endpoint(format!("https://{start}s3{fips}.{region}.{domain}"))
 }
 
 #[cfg(test)]
@@ -41,7 +84,7 @@ mod tests {
 
     fn value(variables: &[(&str, &str)], key: Key) -> Option<String> {
         let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        builder(variables).unwrap().get_config_value(&key)
+        builder("bucket", variables).unwrap().get_config_value(&key)
     }
 
     #[test]
@@ -62,12 +105,41 @@ mod tests {
     }
 
     #[test]
+    fn checksums_are_sent_unless_they_are_turned_off() {
+        assert_eq!(value(&[], Key::Checksum).as_deref(), Some("sha256"));
+        assert_eq!(value(&[("HOLDFAST_S3_CHECKSUM_ALGORITHM", "None")], Key::Checksum), None);
+    }
+
+    #[test]
+    fn endpoints_follow_the_partition_and_the_fips_setting() {
+        for (region, fips, s3, sts) in [
+            ("cn-north-1", "false", "bucket.s3.cn-north-1.amazonaws.com.cn", "sts.cn-north-1.amazonaws.com.cn"),
+            ("us-east-2", "True", "bucket.s3-fips.us-east-2.amazonaws.com", "sts-fips.us-east-2.amazonaws.com"),
+            ("us-gov-west-1", "true", "bucket.s3-fips.us-gov-west-1.amazonaws.com", "sts.us-gov-west-1.amazonaws.com"),
+        ] {
+            let set = [("AWS_REGION", region), ("AWS_USE_FIPS_ENDPOINT", fips), ("HOLDFAST_S3_ENDPOINT", "https://store")];
+            assert_eq!(value(&set[..2], Key::Endpoint), Some(format!("https://{s3}")));
+            assert_eq!(value(&set[..2], Key::StsEndpoint), Some(format!("https://{sts}")));
+            assert_eq!(value(&set, Key::Endpoint).as_deref(), Some("https://store"));
+        }
+        assert_eq!(value(&[("AWS_REGION", "eu-west-1")], Key::Endpoint), None);
+    }
+
+    #[test]
+    fn a_disabled_metadata_service_is_no_source_of_credentials() {
+        let set = [("AWS_EC2_METADATA_DISABLED", "true"), ("AWS_ROLE_ARN", "role"), ("AWS_WEB_IDENTITY_TOKEN_FILE", "file")];
+        let with = |count: usize| builder("bucket", crate::store::cloud::tests::variables(&set[..count]));
+        assert!(matches!(with(2), Err(SettingsError::MetadataDisabled)));
+        assert!(with(0).is_ok() && with(3).is_ok());
+    }
+
+    #[test]
     fn every_variable_of_the_manual_is_known() {
         let page =
             std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/docs/operate/object-stores.md")).unwrap();
         let quoted = page.split('`').skip(1).step_by(2).filter(|text| text.starts_with(S3_VARIABLES));
         let named: Vec<(&str, &str)> = quoted.map(|text| text.split_once('=').unwrap_or((text, "x"))).collect();
-        assert_eq!(named.len(), 6, "{named:?}");
+        assert_eq!(named.len(), 7, "{named:?}");
         assert_eq!(value(&named, Key::Region).as_deref(), Some("x"));
         let key = |name: &str| name.parse::<Key>().unwrap();
         assert_eq!(value(&named, key("aws_allow_http")).as_deref(), Some("true"));
@@ -92,7 +164,7 @@ mod tests {
     #[test]
     fn a_variable_of_the_store_that_is_not_known_is_refused() {
         let misspelt = [("HOLDFAST_S3_ACESS_KEY".to_owned(), "secret".to_owned())];
-        let refused = builder(misspelt.into_iter()).unwrap_err().to_string();
+        let refused = builder("bucket", misspelt.into_iter()).unwrap_err().to_string();
         assert!(refused.contains("HOLDFAST_S3_ACESS_KEY") && !refused.contains("secret"), "{refused}");
     }
 
@@ -110,7 +182,7 @@ mod tests {
             ("TIMEOUT", "2 seconds".to_owned()),
         ];
         let settings = settings.into_iter().map(|(name, value)| (format!("{S3_VARIABLES}{name}"), value));
-        let objects = builder(settings).unwrap().with_url("s3://bucket").build().unwrap();
+        let objects = builder("bucket", settings).unwrap().with_url("s3://bucket").build().unwrap();
         let store = Store::new(Arc::new(objects), Location::default(), "s3://bucket".to_owned());
         let asked = Arc::new(Mutex::new(Vec::new()));
         let notes = asked.clone();
