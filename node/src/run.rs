@@ -96,7 +96,7 @@ async fn serve_fenced(
     tracing::error!("{reason}");
     say(&reason);
     health.board.set_fenced(reason);
-    let port = SealedPort::open(config, &listener, desk, health.board.without_node())?;
+    let port = SealedPort::open(config, &listener, desk, health.board.without_node(), MemberList::new(config, None))?;
     tokio::select! {
         () = stop => port.close().await,
         () = wait_until_unfenced(config, ambient) => return Err(ServerError::FenceChanged),
@@ -110,15 +110,14 @@ async fn serve_phases(
     stop: impl Future<Output = ()>,
     say: impl Fn(&str),
 ) -> Result<(), ServerError> {
-    let mut stop = std::pin::pin!(stop);
-    let listener = listen_for_clients(&config)?;
+    let (mut stop, listener) = (std::pin::pin!(stop), listen_for_clients(&config)?);
     let (desk, mut opened) = open_seal(&config, &ambient)?;
     let health = HealthPort::open(&config, &desk).await?;
     // What a node that starts again by itself had been unsealed with.
     let (mut again, mut failed_promotion) = (None, None);
     let (mut disk, mut by_itself) = (DiskSpace::of(&config), true);
-    let sealed_port = || SealedPort::open(&config, &listener, desk.clone(), health.board.without_node());
-    let mut sealed = sealed_port()?;
+    let sealed_port = |members| SealedPort::open(&config, &listener, desk.clone(), health.board.without_node(), members);
+    let mut sealed = sealed_port(MemberList::new(&config, None))?;
     loop {
         // It may take long until somebody unseals it, a long log is read, or another member gives what is lacking. Nothing is promised before.
         let starting = async {
@@ -138,16 +137,17 @@ async fn serve_phases(
         say(&format!("node {} answers clients at https://{}", node.id(), node.client_address()));
         let ended = run(&mut node, read_node, &desk, &mut stop).await;
         health.board.set(None);
+        let members = MemberList::new(&config, Some(node.replica())).frozen();
         match ended {
             End::Promoted(restart) => {
                 again = Some(node.unsealed());
-                sealed = sealed_port()?;
+                sealed = sealed_port(members)?;
                 failed_promotion = node.promote(config.clone(), ambient.clone(), restart).await.map_err(ServerError::Stopped)?;
             }
             End::Stopped(Err(reason)) if node.ran_out_of_space(&reason) => {
                 again = Some(node.unsealed());
                 announce_pause(&config, &reason, (&disk, &health.board), &say);
-                sealed = sealed_port()?;
+                sealed = sealed_port(members)?;
                 if !pause(vec![node], &mut disk, &mut stop).await? {
                     sealed.close().await;
                     return Ok(());
@@ -160,12 +160,12 @@ async fn serve_phases(
                     return ended.map_err(ServerError::Stopped);
                 }
                 tracing::error!("this node is restarting to repair its copy of the state");
-                sealed = sealed_port()?;
+                sealed = sealed_port(members)?;
                 node.let_go().await.map_err(ServerError::Stopped)?;
             }
             End::Sealed => {
                 desk.sealing();
-                sealed = sealed_port()?;
+                sealed = sealed_port(members)?;
                 node.let_go().await.map_err(ServerError::Stopped)?;
                 // What is sealed on purpose is not unsealed by itself again.
                 by_itself = false;
@@ -366,13 +366,14 @@ impl SealedPort {
         listener: &std::net::TcpListener,
         desk: Arc<SealDesk>,
         board: Board,
+        members: Arc<MemberList>,
     ) -> Result<SealedPort, BootError> {
         let own = listener.try_clone().and_then(tokio::net::TcpListener::from_std);
         let own = own.map_err(|error| failed("listen.client", error))?;
         let certificates = Arc::new(Certificates::load(&config.tls, config.node.id)?);
         let tls = certificates.client();
         let stop = CancellationToken::new();
-        let (watched, clock, members) = (board.clone(), desk.clock(), MemberList::new(config, None));
+        let (watched, clock) = (board.clone(), desk.clock());
         let routes = match board.fenced() {
             Some(_) => tonic::service::Routes::default(),
             None => tonic::service::Routes::new(SealServer::new(SealService {

@@ -36,6 +36,16 @@ impl MemberList {
         })
     }
 
+    /// The current list, for the time after the node has stopped. The file may be a second behind.
+    pub fn frozen(&self) -> Arc<MemberList> {
+        Arc::new(MemberList {
+            own_id: self.own_id,
+            listen_address: self.listen_address.clone(),
+            saved: self.all(),
+            replica: None,
+        })
+    }
+
     /// Empty on a node that has not joined its cluster yet.
     pub(crate) fn all(&self) -> BTreeMap<u64, Member> {
         let live = self.replica.as_ref().map(Replica::members).unwrap_or_default();

@@ -105,14 +105,14 @@ pub(super) async fn health_of_running(vault: &Vault, call: &Call) -> Result<Answ
 }
 
 /// The status says how the node is, as load balancers ask; each of them can be chosen. Every node answers every request, so each that is ready
-/// is what Vault calls active. One that is not ready is no standby: those serve requests, and load balancers keep them in the pool.
+/// is what Vault calls active. Vault's standbys serve requests too, so a check that accepts them must still fail for any other node.
 fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) -> Result<Answer, Refusal> {
-    // These are valid, but apply to no node.
-    call.is_on("standbyok")?;
-    call.is_on("perfstandbyok")?;
+    let keeps_standbys =
+        call.is_on("standbyok")? || call.is_on("perfstandbyok")? || call.number("standbycode")?.is_some_and(|code| code < 400);
     let (name, default) = match (seal.phase.as_str(), is_ready) {
         ("uninitialized", _) => ("uninitcode", 501),
         ("unsealed", Some(true)) => ("activecode", 200),
+        ("unsealed", _) if !keeps_standbys => ("standbycode", 429),
         _ => ("sealedcode", 503),
     };
     let code = call.number(name)?.and_then(|code| u16::try_from(code).ok()).unwrap_or(default);
