@@ -21,7 +21,7 @@ second_lane=(delivery evidence issuing)
 third_lane=(doctests verify scripts packages alerts scan released newcomer tour compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}" "${third_lane[@]}")
 # The first seven do not fit the time budget. The others need micromamba or Debian unstable, and download several hundred MB.
-optional=(stress drills stores policies browser rustdoc fuzz terraform pipelines mysql kubernetes chart buckets witness grpc manual)
+optional=(stress drills stores policies browser rustdoc fuzz terraform pipelines mysql kubernetes chart buckets cloud witness grpc manual)
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/tools/node-readers/node_modules
@@ -42,7 +42,7 @@ phase_rust() {
     export HOLDFAST_KILLS=${HOLDFAST_KILLS:-10} HOLDFAST_POWER_CUTS=${HOLDFAST_POWER_CUTS:-10} HOLDFAST_WALKS=${HOLDFAST_WALKS:-96}
     # The same commit gets the same cases here. Other runs of the property tests draw new ones.
     export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
-    nextest "not $(modules 'timed|slow|moto|mysql8|kube_apiserver')"
+    nextest "not $(modules 'timed|slow|moto|mysql8|kube_apiserver|cloud_account')"
 }
 phase_stress() { nextest "$(modules 'slow|repeated')"; }
 phase_timing() { nextest "$(modules timed)" --test-threads "$(nproc)"; }
@@ -90,6 +90,7 @@ phase_chart() {
     PYTHONPATH=cluster-tests logged python3 -B -m unittest discover -s cluster-tests/kubernetes
 }
 phase_buckets() { PYTHONPATH=cluster-tests/recovery logged python3 -B -m unittest discover -v -s cluster-tests/buckets; }
+phase_cloud() { start_moto "$target"; PYTHONPATH=ops/cli/e2e logged python3 -B -m unittest discover -v -s cluster-tests/cloud; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$(modules kube_apiserver)"; }
 phase_manual() { partly "the built manual; it needs mdbook or micromamba" ops/manual/build.py; }
 phase_grpc() { partly "the gRPC examples; they need micromamba, npm and Debian" with_grpc_tools; }

@@ -62,7 +62,7 @@ def store(options: argparse.Namespace, prefix: str) -> bool:
     pairs: list[str] = options.store_option
     settings = dict(pair.split("=", 1) for pair in pairs)
     account = {"kind": options.store, "options": settings, "credential": options.credential, "prefix": f"{prefix}-"}
-    return rust_test("node-adapters", "--test=conformance", "stores::account::conforms", account)
+    return rust_test("node-adapters", "--test=conformance", "stores::cloud_account::conforms", account)
 
 
 def seal(options: argparse.Namespace, prefix: str) -> bool:
@@ -75,14 +75,14 @@ def seal(options: argparse.Namespace, prefix: str) -> bool:
         "endpoint": options.kms_endpoint,
         "credential": options.credential,
     }
-    return rust_test("node-kms", "--test=it", "account::conforms", account)
+    return rust_test("node-kms", "--test=it", "cloud_account::conforms", account)
 
 
 def backup(options: argparse.Namespace, prefix: str) -> bool:
     account = {"location": f"{options.backup.rstrip('/')}/{prefix}"}
 
     def clean_up() -> bool:
-        return rust_test("storage-backup", "--lib", "store::tests::the_objects_of_a_conformance_run_are_deleted", account)
+        return rust_test("storage-backup", "--lib", "store::tests::cloud_account::the_objects_of_a_conformance_run_are_deleted", account)
 
     # On the empty folder, this finds wrong credentials before a cluster waits for them.
     if not clean_up():
@@ -103,7 +103,7 @@ def rust_test(package: str, target: str, name: str, account: object) -> bool:
     compiled = os.environ.get("HOLDFAST_TEST_PROGRAMS")
     program = [os.path.abspath(f"{compiled}/{package}")] if compiled else ["cargo", "test", "-p", package, target, "--"]
     variables = os.environ | {"HOLDFAST_TEST_ACCOUNT": json.dumps(account)}
-    done = subprocess.run([*program, "--ignored", "--exact", name], cwd=REPOSITORY, env=variables, stdout=subprocess.PIPE, text=True)
+    done = subprocess.run([*program, "--exact", name], cwd=REPOSITORY, env=variables, stdout=subprocess.PIPE, text=True)
     print(done.stdout, flush=True)
     # A name that matches no test is a success for the test program.
     return done.returncode == 0 and " 1 passed;" in done.stdout

@@ -121,6 +121,11 @@ async fn wherever_mariadb_breaks_off_one_password_works() {
     let mistrusting = connect(Place { tls: other, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks());
     let why = refused(mistrusting.test(&login("app", "any-password")).await);
     assert!(why.contains("untrusted CA"), "{why}");
+    let by_ca = |ca_pem| {
+        connect(Place { tls: Tls::CaOnly { ca_pem }, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks())
+    };
+    assert_eq!(by_ca(crate::authority::AUTHORITY.pem()).exists("app").await, Ok(Some(true)));
+    assert!(refused(by_ca(Authority::new().pem()).exists("app").await).contains("untrusted CA"));
     crate::servers::killed_in_the_middle(&mut server.server, &*whole).await;
     server.wait();
     whole.set(&login("app", "after the crash"), None).await.unwrap();

@@ -1,9 +1,9 @@
 //! One suite for every secret store: against the real OpenBao, moto, and the strict fakes in `cluster-tests/drills/stores`.
 
-mod account;
 mod aws;
 mod azure;
 mod cases;
+mod cloud_account;
 mod faults;
 mod gcp;
 mod logins;

@@ -59,18 +59,26 @@ fn what_a_store_answers_is_told_without_its_markup() {
     assert!(words(&error).contains("connection refused"));
 }
 
-#[tokio::test]
-#[ignore = "cluster-tests/cloud/conformance.py runs it"]
-async fn the_objects_of_a_conformance_run_are_deleted() {
-    let account: serde_json::Value = serde_json::from_str(&std::env::var("HOLDFAST_TEST_ACCOUNT").unwrap()).unwrap();
-    let store = Store::open(account["location"].as_str().unwrap()).unwrap();
-    assert!(store.prefix.filename().is_some_and(|name| name.starts_with("holdfast-conformance-")), "not the folder of a run");
-    let list = || futures::TryStreamExt::try_collect::<Vec<_>>(store.objects.list(Some(&store.prefix)));
-    for object in list().await.unwrap() {
-        assert!(object.location.prefix_matches(&store.prefix), "the store lists {} in another folder", object.location);
-        store.objects.delete(&object.location).await.unwrap();
+#[allow(clippy::print_stderr, reason = "it says what was not checked")]
+mod cloud_account {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_objects_of_a_conformance_run_are_deleted() {
+        let Ok(account) = std::env::var("HOLDFAST_TEST_ACCOUNT") else {
+            eprintln!("NOT CHECKED: a cloud account; run cluster-tests/cloud/conformance.py");
+            return;
+        };
+        let account: serde_json::Value = serde_json::from_str(&account).unwrap();
+        let store = Store::open(account["location"].as_str().unwrap()).unwrap();
+        assert!(store.prefix.filename().is_some_and(|name| name.starts_with("holdfast-conformance-")), "not the folder of a run");
+        let list = || futures::TryStreamExt::try_collect::<Vec<_>>(store.objects.list(Some(&store.prefix)));
+        for object in list().await.unwrap() {
+            assert!(object.location.prefix_matches(&store.prefix), "the store lists {} in another folder", object.location);
+            store.objects.delete(&object.location).await.unwrap();
+        }
+        assert!(list().await.unwrap().is_empty(), "objects are left");
     }
-    assert!(list().await.unwrap().is_empty(), "objects are left");
 }
 
 mod timed {

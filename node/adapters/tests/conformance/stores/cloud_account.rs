@@ -13,9 +13,12 @@ use super::prefixed::Prefixed;
 use super::server::Store;
 
 #[tokio::test]
-#[ignore = "cluster-tests/cloud/conformance.py runs it"]
 async fn conforms() {
-    let account: Value = serde_json::from_str(&std::env::var("HOLDFAST_TEST_ACCOUNT").unwrap()).unwrap();
+    let Ok(account) = std::env::var("HOLDFAST_TEST_ACCOUNT") else {
+        eprintln!("NOT CHECKED: a cloud account; run cluster-tests/cloud/conformance.py");
+        return;
+    };
+    let account: Value = serde_json::from_str(&account).unwrap();
     let kind: StoreKind = account["kind"].as_str().unwrap().parse().unwrap();
     let options: BTreeMap<String, String> = serde_json::from_value(account["options"].clone()).unwrap();
     let credential = account["credential"].as_str().map(|file| std::fs::read(file).unwrap());

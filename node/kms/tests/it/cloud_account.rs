@@ -29,9 +29,12 @@ async fn connect(account: &Value, field: &str) -> Box<dyn Kms> {
 }
 
 #[tokio::test]
-#[ignore = "cluster-tests/cloud/conformance.py runs it"]
 async fn conforms() {
-    let account: Value = serde_json::from_str(&std::env::var("HOLDFAST_TEST_ACCOUNT").unwrap()).unwrap();
+    let Ok(account) = std::env::var("HOLDFAST_TEST_ACCOUNT") else {
+        println!("NOT CHECKED: a cloud account; run cluster-tests/cloud/conformance.py");
+        return;
+    };
+    let account: Value = serde_json::from_str(&account).unwrap();
     let (kms, again) = (connect(&account, "key").await, connect(&account, "key").await);
     let (other_key, unknown) = (connect(&account, "other_key").await, connect(&account, "unknown_key").await);
     let world = World {
