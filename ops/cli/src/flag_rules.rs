@@ -63,6 +63,7 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("issuer put", &["identity", "tenant"], &["cloud"], "without --cloud"),
     needs("issuer put", &["glob"], &["bound-claim"], "without --bound-claim"),
     needs("login", &["secret-id-file"], &["machine"], "without --machine"),
+    needs("login", &["issuer"], &["jwt-file", "cloud"], "without --jwt-file or --cloud"),
     needs("login", &["audience"], &["cloud"], "without --cloud"),
     needs("login", &["jwt-file", "cloud"], &["issuer"], "without --issuer"),
     needs("login", &["out"], &["!output=raw"], "with -o raw, which prints the token"),

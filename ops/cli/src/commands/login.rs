@@ -62,13 +62,13 @@ pub(crate) struct Login {
     #[arg(long, value_name = "ROLE", num_args = 0..=1, default_missing_value = "", conflicts_with = "issuer")]
     certificate: Option<String>,
     /// Log in with a JWT from this issuer.
-    #[arg(long, value_name = "NAME", requires = "jwt_source")]
+    #[arg(long, value_name = "NAME")]
     issuer: Option<String>,
     /// File that holds the JWT, or - for standard input.
-    #[arg(long, value_name = "FILE", group = "jwt_source")]
+    #[arg(long, value_name = "FILE")]
     jwt_file: Option<String>,
     /// Get the JWT from the cloud that this workload runs in: aws, azure or gcp.
-    #[arg(long, value_name = "CLOUD", group = "jwt_source")]
+    #[arg(long, value_name = "CLOUD", conflicts_with = "jwt_file")]
     cloud: Option<Cloud>,
     /// The audience to request from the cloud (default: holdfast; Azure needs one).
     #[arg(long, value_name = "AUDIENCE")]
