@@ -1,5 +1,8 @@
 """What both runtimes need from httpx2: TLS settings, requests, and its errors in our terms."""
 
+import contextlib
+import ipaddress
+import os
 import ssl
 from typing import Any
 from urllib.parse import urlsplit
@@ -15,14 +18,24 @@ _CONNECT_SECONDS_MAX = 3.0
 
 
 def client_options(settings: Settings) -> dict[str, Any]:
-    is_loopback = all(urlsplit(address).hostname in ("localhost", "127.0.0.1", "::1") for address in settings.addresses)
+    direct = [url for url in map(urlsplit, settings.addresses) if is_direct(url.hostname or "")]
     return {
         "verify": _tls_context(settings),
-        # HTTPS_PROXY applies, but a proxy cannot reach this machine's loopback interface.
-        "trust_env": not is_loopback,
+        "trust_env": len(direct) < len(settings.addresses),
+        "mounts": {f"{url.scheme}://{url.netloc}": None for url in direct},
         # Each watch occupies a connection; a limit would let watches starve other calls.
         "limits": httpx2.Limits(max_connections=None, max_keepalive_connections=20, keepalive_expiry=30),
     }
+
+
+def is_direct(host: str) -> bool:
+    """Whether the host bypasses HTTPS_PROXY as loopback, or by a network in NO_PROXY. httpx2 applies the other entries."""
+    exceptions = os.environ.get("no_proxy") or os.environ.get("NO_PROXY", "")
+    for network in ("127.0.0.0/8", "::1", *exceptions.replace(",", " ").split()):
+        with contextlib.suppress(ValueError):
+            if ipaddress.ip_address(host) in ipaddress.ip_network(network, strict=False):
+                return True
+    return host == "localhost"
 
 
 def build(request: Request, settings: Settings) -> httpx2.Request:
@@ -38,9 +51,11 @@ FAILURES = (httpx2.TransportError, ssl.SSLError)
 
 def network_error(error: Exception) -> NetworkError:
     message = "timed out" if isinstance(error, httpx2.TimeoutException) else str(error) or type(error).__name__
+    if isinstance(error, httpx2.ProxyError):
+        message = f"the proxy in HTTPS_PROXY answered {message}; to connect directly, add the host to NO_PROXY"
     return NetworkError(
         message,
-        maybe_sent=not isinstance(error, httpx2.ConnectError | httpx2.ConnectTimeout),
+        maybe_sent=not isinstance(error, httpx2.ConnectError | httpx2.ConnectTimeout | httpx2.ProxyError),
         is_untrusted="CERTIFICATE_VERIFY_FAILED" in message,
     )
 
