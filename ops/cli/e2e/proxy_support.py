@@ -11,15 +11,15 @@ from harness import Cluster
 
 PUBLIC_URL = "https://holdfast.example/secrets"
 PROXY = "127.0.0.2"
+BALANCER = "127.0.0.3"
 PASSWORD = "correct horse battery"
 
 
 @functools.cache
 def proxied_cluster():
     cheap_hashes = ("login.password_memory_kib=64", "login.password_passes=1", "login.password_lanes=1")
-    return Cluster(
-        1, f"http.public_url={PUBLIC_URL}/", f"http.trusted_proxies={PROXY},10.9.0.0/16", "log.level=debug", *cheap_hashes
-    )
+    proxies = (f"http.trusted_proxies={PROXY},10.9.0.0/16", f"http.proxy_protocol_from={BALANCER}")
+    return Cluster(1, f"http.public_url={PUBLIC_URL}/", *proxies, "log.level=debug", *cheap_hashes)
 
 
 class ProxyCase(CommandCase):

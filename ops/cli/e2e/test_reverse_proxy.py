@@ -52,6 +52,7 @@ class ReverseProxy(ProxyCase):
             ("public_url=https://holdfast.example/v1", "cannot start with"),
             ("trusted_proxies=nginx", "not an IP address"),
             ("trusted_proxies=0.0.0.0/0", "every client"),
+            ("proxy_protocol_from=::/0", "every client"),
         ):
             done = self.attempt(f"holdfastd server --config {self.cluster.config(1)} --check --set http.{shlex.quote(setting)}")
             self.assertTrue(done.returncode != 0 and cause in done.stderr, done.stderr)

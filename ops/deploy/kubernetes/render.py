@@ -38,7 +38,7 @@ WISHES = {
         "readNodes": {"enabled": True},
     },
     "nested": {"settings": {"backup": {"to": "s3://bucket/holdfast"}, "journal": {"keep_ms": 7776000000}}, "drill": {"schedule": "30 4 * * 0"}},
-    "two read nodes": {"readNodes": {"enabled": True, "min": 2, "max": 2}},
+    "two read nodes": {"readNodes": {"enabled": True, "min": 2, "max": 2}, "tls": {"secretName": "issued"}},
     "shares": {"sealKey": False, "reach": {"enabled": False}},
 }
 

@@ -1,7 +1,7 @@
 //! Who renews each certificate of a node, and how far a replacement of the CA has come.
 
 use super::{Left, certificates, expires};
-use proto::tls::KIT_CA_NAME;
+use proto::tls::{FROM_ANOTHER_CA, KIT_CA_NAME};
 use rustls::pki_types::CertificateDer;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
@@ -77,6 +77,7 @@ impl Renewal {
         match self.ca_step {
             Some(step) if name == CA => format!("{expires}; its replacement has reached the step {}", step.name()),
             _ if self.is_automatic(name) => format!("{expires}, and renews itself"),
+            _ if name == PUBLIC || (name == CLIENT && self.from_kit == [PEER, CA]) => format!("{expires}, and {FROM_ANOTHER_CA}"),
             _ => expires,
         }
     }

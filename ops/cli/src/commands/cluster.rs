@@ -1,5 +1,6 @@
 //! `holdfast cluster`.
 
+mod certificate_check;
 mod health;
 mod invite;
 mod join;

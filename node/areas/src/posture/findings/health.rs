@@ -30,6 +30,9 @@ pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, sur
             }
             Some(fix) if fix.starts_with("holdfastd kit ") => found(fix).needs("the kit's tls/ on every node afterwards"),
             Some(fix) => found(fix),
+            None if subject.starts_with("certificate-") => {
+                found("holdfast cluster health".to_owned()).needs("a renewed certificate from its CA on every node first")
+            }
             None => found("holdfast cluster health".to_owned()).needs("the cause repaired first; the command only checks again"),
         });
     }

@@ -70,6 +70,7 @@ impl Invite {
         if is_standby && !is_there {
             super::standby::check_can_add(&client, guest.node_id).await?;
         }
+        super::certificate_check::warn_if_missing(&client, &files, &session.out).await;
         // The place is taken before there is a ticket: it is shown once, and must not be lost to a wrong path.
         let mut out = self.out.as_deref().map(new_private_file).transpose()?;
         let made = match wrap_and_add(&client, &files, &guest, (self.ttl, is_there)).await {

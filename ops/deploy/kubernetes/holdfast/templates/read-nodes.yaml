@@ -1,7 +1,4 @@
 {{- if and .Values.readNodes.enabled (not .Values.maintenance) }}
-{{- if (.Values.tls).secretName }}
-{{- fail "readNodes cannot be combined with tls.secretName: a read node trusts only the cluster's own CA when it joins" }}
-{{- end }}
 {{- $read := .Values.readNodes }}
 {{- $scales := ne (int $read.min) (int $read.max) }}
 {{- if and $scales (or (gt (int $read.min) (int $read.max)) (eq (int $read.min) 0)) }}
@@ -43,6 +40,9 @@ spec:
           volumeMounts: &mounts
             - { name: data, mountPath: /var/lib/holdfast }
             - { name: settings, mountPath: /etc/holdfast, readOnly: true }
+            {{- if (.Values.tls).secretName }}
+            - { name: tls, mountPath: /tls, readOnly: true }
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       containers:
         - name: holdfast
@@ -76,6 +76,10 @@ spec:
         {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- with (.Values.tls).secretName }}
+        - name: tls
+          secret: { secretName: {{ . }}, defaultMode: 0440 }
+        {{- end }}
         - name: data
           emptyDir: { sizeLimit: {{ $read.storageSize }} }
         - name: settings

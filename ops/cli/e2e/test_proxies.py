@@ -1,0 +1,105 @@
+"""Clients behind a forward proxy, and nodes behind HAProxy."""
+
+import base64
+
+from harness import Case, Cluster, free_ports, until
+from proxy_support import BALANCER, ProxyCase
+from testkit.proxies import REMOTE_HOST, ForwardProxy, HAProxy, remote_profile
+
+
+class HttpsProxy(Case):
+    def setUp(self):
+        super().setUp()
+        self.proxy = self.enterContext(ForwardProxy(self.cluster.address(1)))
+        self.variables["HTTPS_PROXY"] = f"http://ana:hunter%402@{self.proxy.address}"
+        self.closed_port = free_ports(1)[0]
+        self.reachable, self.firewalled = (
+            f"HOLDFAST_CONFIG={remote_profile(self.cluster, self.home, f'https://{REMOTE_HOST}:{port}')} holdfast env list"
+            for port in (self.proxy.target[1], self.closed_port)
+        )
+
+    def test_the_proxy_gets_its_login_and_reaches_a_node_that_the_client_cannot(self):
+        self.sh(self.firewalled)
+        self.assertIn(f"CONNECT {REMOTE_HOST}:{self.closed_port} ", self.proxy.requests[0])
+        self.assertIn(base64.b64encode(b"ana:hunter@2").decode(), self.proxy.requests[0])
+
+    def test_loopback_and_no_proxy_bypass_it(self):
+        self.sh("holdfast env list")
+        self.sh(self.reachable, no_proxy=f"example.com, {REMOTE_HOST}")
+        self.assertEqual(self.proxy.requests, [])
+
+    def test_a_proxy_that_refuses_hangs_or_is_unusable_does_not_block_a_reachable_node(self):
+        for self.proxy.status in (403, 0):
+            self.sh(self.reachable)
+        for proxy in (f"127.0.0.1:{self.closed_port}", f"socks5://127.0.0.1:{self.closed_port}", "not a URL"):
+            self.sh(self.reachable, HTTPS_PROXY=proxy)
+
+    def test_the_error_names_both_routes_and_no_password(self):
+        self.proxy.status = 407
+        error = self.fails(7, "through the proxy in HTTPS_PROXY", f"{self.firewalled} --timeout 3s").stderr
+        self.assertRegex(error, "requires a valid login.*; directly: nothing listens")
+        self.assertNotIn("hunter", error)
+
+
+class ProxyProtocol(ProxyCase):
+    def balancer(self, option, source=BALANCER):
+        self.require(HAProxy.is_installed(), "haproxy is not installed")
+        # HAProxy reports every client as 192.0.2.7.
+        server = f"server node {self.cluster.address(1)} source {source} {option}"
+        return self.enterContext(HAProxy("tcp-request connection set-src ipv4(192.0.2.7)", server)).url
+
+    def test_records_have_the_address_that_a_listed_balancer_sends(self):
+        self.put("key", "a")
+        for option, expected in (
+            ("send-proxy", "192.0.2.7"),
+            ("", BALANCER),
+            ("send-proxy-v2 proxy-v2-options crc32c", "192.0.2.7"),
+        ):
+            self.sh(f"holdfast get key --addr {self.balancer(option)}")
+            records = self.send("GET audit/records?environment=$APP&operation=secret.read")
+            self.assertIn(expected, max(records, key=lambda record: record["seq"])["source"], option)
+
+    def test_only_a_listed_balancer_satisfies_a_network_condition(self):
+        token = self.json("holdfast token create $APP --policy root --ttl 1h --bind-cidr 192.0.2.0/24")["token"]
+        curl = f"curl -s -o /dev/null -w '%{{http_code}}' --cacert {self.cluster.ca_file} -H 'X-Vault-Token: {token}'"
+        for url, status in (
+            (self.balancer("send-proxy-v2"), "200"),
+            (self.balancer("send-proxy-v2", source="127.0.0.1"), "000"),
+            (f"-H 'X-Forwarded-For: 192.0.2.7' {self.balancer('')}", "403"),
+        ):
+            self.assertEqual(self.attempt(f"{curl} {url}/v1/auth/token/lookup-self").stdout, status, url)
+        until("the log names the setting", lambda: "add it to http.proxy_protocol_from" in self.cluster.log(1).read_text())
+
+
+class GatewayErrors(Case):
+    def start_cluster(self):
+        cluster = Cluster(1)
+        self.addCleanup(cluster.stop)
+        return cluster
+
+    def test_calls_and_streams_outlast_a_crash_of_the_node_behind_a_balancer(self):
+        self.require(HAProxy.is_installed(), "haproxy is not installed")
+        self.sh(f"cd {self.cluster.kit}/node1/tls && (cat client.pem; openssl pkey -in client.key) > ~/edge.pem")
+        server = f"server node {self.cluster.address(1)} ssl ca-file {self.cluster.ca_file} alpn h2"
+        lines = ("mode http", "retries 0", "log stdout format raw daemon", 'log-format "%ST %HP"', server)
+        balancer = self.enterContext(HAProxy(*lines, bind=f"ssl crt {self.home}/edge.pem alpn h2"))
+        self.put("first", "before")
+        self.spawn("holdfast watch $APP/ --after-seq 1", HOLDFAST_ADDR=balancer.url)
+        self.spawn(
+            "holdfast run --watch --prefix $APP/ -- sh -c 'echo $FIRST > seen; exec sleep 600'", HOLDFAST_ADDR=balancer.url
+        )
+        self.expect("log", "/first")
+        self.expect("seen", "before")
+
+        self.cluster.kill(1)
+        read = self.spawn("holdfast get $APP/first", HOLDFAST_ADDR=balancer.url)
+        until("the read gets an error page", lambda: "503 /holdfast.v1.Secrets/Get" in self.requests(balancer))
+        self.fails(7, "HTTP 503", "holdfast watch $APP/ --timeout 3s", HOLDFAST_ADDR=balancer.url)
+        self.cluster.start()
+        self.assertEqual(read.wait(), 0, self.read("log"))
+        self.put("first", "after")
+        self.expect("log", "/first v2")
+        self.expect("seen", "after")
+
+    def requests(self, balancer):
+        return (balancer.home / "log").read_text().replace(balancer.url, "")

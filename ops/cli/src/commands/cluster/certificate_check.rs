@@ -1,0 +1,48 @@
+//! Finds a new node that clients would reject: the members' public certificate was set up on their machines, and the kit does not know it.
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use proto::tls::{FROM_ANOTHER_CA, KIT_CA_NAME};
+use proto_client::{Client, v1};
+use serde::Deserialize;
+
+use crate::{
+    documents::{toml, typed},
+    node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS},
+    output::Output,
+};
+
+const KIT_CERTIFICATE: &str = "tls/client.pem";
+
+/// Only a warning, because the new machine may set the certificate in its environment.
+pub(super) async fn warn_if_missing(client: &Client, files: &NodeFiles, out: &Output) {
+    if has_only_kit_certificate(files) != Some(true) {
+        return;
+    }
+    let Ok(health) = client.cluster().health(v1::HealthRequest::default()).await else { return };
+    if health.indicators.iter().any(|indicator| indicator.says.contains(FROM_ANOTHER_CA)) {
+        out.warn(&format!(
+            "node {} presents a certificate from another CA, but the kit does not have it, so clients may reject the new node. Before \
+             the node starts, put the certificate and its key into its tls directory as public-certificate.pem and public-certificate.key",
+            health.node_id
+        ));
+    }
+}
+
+#[derive(Deserialize)]
+struct Settings {
+    tls: Tls,
+}
+
+#[derive(Deserialize)]
+struct Tls {
+    client_certificate: String,
+    public_certificate: Option<String>,
+}
+
+fn has_only_kit_certificate(files: &NodeFiles) -> Option<bool> {
+    let Settings { tls } = toml::read(std::str::from_utf8(files.file(SETTINGS)?).ok()?).and_then(typed::of).ok()?;
+    let body = std::str::from_utf8(files.file(KIT_CERTIFICATE)?).ok()?.split("-----").nth(2)?;
+    let der = STANDARD.decode(body.split_whitespace().collect::<String>()).ok()?;
+    let has_public = tls.public_certificate.is_some() || files.file(PUBLIC_CERTIFICATE).is_some();
+    Some(!has_public && tls.client_certificate == KIT_CERTIFICATE && String::from_utf8_lossy(&der).contains(KIT_CA_NAME))
+}
