@@ -9,6 +9,7 @@ mod access;
 mod audit_streams;
 mod branches;
 mod break_glass;
+mod changes;
 mod derived_token;
 mod entities;
 mod exposures;
@@ -54,6 +55,7 @@ const FEATURES: &[Registration] = &[
     register::<entities::Entities>(),
     register::<offboarding::Offboarding>(),
     register::<exposures::Exposures>(),
+    register::<changes::Changes>(),
     register::<access::AccessInventory>(),
     register::<lockout::Lockout>(),
     register::<branches::Branches>(),

@@ -5,6 +5,7 @@
 mod acl;
 mod audit_streams;
 mod break_glass;
+mod changes;
 mod entities;
 mod leases;
 mod people;
@@ -17,6 +18,7 @@ mod transit;
 pub use acl::*;
 pub use audit_streams::*;
 pub use break_glass::*;
+pub use changes::*;
 pub use entities::*;
 pub use leases::*;
 pub use people::*;

@@ -13,6 +13,8 @@ mod audit_streams;
 #[macro_use]
 mod break_glass;
 #[macro_use]
+mod changes;
+#[macro_use]
 mod credentials;
 #[macro_use]
 mod entities;
@@ -64,7 +66,7 @@ pub use kinds::{
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes]
 
     // A row is `Variant = number "name" Capability Effect GrantClass Flag…`. `operation/effect.rs` explains the last three.
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or

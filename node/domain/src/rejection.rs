@@ -147,6 +147,16 @@ pub enum Rejection {
         /// The record that changed a rule last.
         rules: Revision,
     },
+    /// The change is in a protected folder, and has to be proposed.
+    #[error("{action} requires approval ({rule}): {advice}")]
+    ApprovalRequired {
+        /// What was attempted.
+        action: String,
+        /// Which rule applies.
+        rule: String,
+        /// How to propose it.
+        advice: String,
+    },
 }
 
 impl Rejection {
@@ -198,6 +208,7 @@ impl Rejection {
             Rejection::Sealed { what, hint } => vec![what, hint],
             Rejection::AgainstRule { path, environment, rule, why } => vec![path, environment, rule, why],
             Rejection::RulesMoved { path, .. } => vec![path],
+            Rejection::ApprovalRequired { action, rule, advice } => vec![action, rule, advice],
         }
     }
 

@@ -69,7 +69,7 @@ pub const BATCH: JsonLimits = JsonLimits {
 pub fn items_max(field: &FieldDescriptor) -> usize {
     match (field.parent_message().name(), field.name()) {
         ("EncryptRequest" | "DecryptRequest" | "SignRequest", "items") => TRANSIT_TEXTS_MAX,
-        ("Fields", "json") | ("PatchRequest", "remove") => VALUE_OBJECTS_MAX,
+        ("Fields", "json") | ("PatchRequest" | "ProposedPatch", "remove") => VALUE_OBJECTS_MAX,
         // An SSH role is limited by the total size of its names.
         ("SshRole" | "SshCertificateTerms" | "SshPasswordTerms", _) => SSH_TEXT_BYTES_MAX / 4,
         ("PutGroupRequest", "members") => node_domain::limits::GROUP_MEMBERS_MAX,

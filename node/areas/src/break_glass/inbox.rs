@@ -1,4 +1,4 @@
-//! The gRPC service `Approvals`: one inbox for break-glass, promotions and emergency rotations.
+//! The gRPC service `Approvals`: one inbox for break-glass, change requests, promotions and emergency rotations.
 
 use super::service::break_glass;
 use super::views::texts;
@@ -37,6 +37,7 @@ impl ApprovalsService {
         let incidents = state.areas().break_glass.incidents().filter(|incident| state.may_see_incident(&asking, incident));
         let mut items: Vec<_> = incidents.filter_map(|incident| of_incident(state, &asking, incident)).collect();
         items.extend(promotions(state, &asking, &would_succeed));
+        items.extend(changes(state, &asking));
         items.extend(emergency_rotations(state, &asking, &would_succeed));
         items.retain(|item| item.actionable || !message.actionable_only);
         items.sort_by_key(|item| item.id);
@@ -100,6 +101,35 @@ fn promotions(state: &State, asking: &Asking<'_>, would_succeed: &dyn Fn(Command
         grants: Vec::new(),
     });
     items.filter(|item| item.approved_by.len() < item.approvals_needed as usize).collect()
+}
+
+/// An approved request stays until someone applies it.
+fn changes(state: &State, asking: &Asking<'_>) -> Vec<v1::ApprovalItem> {
+    let open =
+        state.areas().changes.requests().filter(|request| request.is_open(asking.now) && state.may_see_change(asking, request));
+    let items = open.filter_map(|request| {
+        let step = match state.change_status(request, asking.now) {
+            "open" => "approve",
+            "approved" => "apply",
+            _ => return None,
+        };
+        Some(v1::ApprovalItem {
+            kind: "change".to_owned(),
+            id: request.id,
+            environment: request.change.environment().map(ToString::to_string).unwrap_or_default(),
+            requester: request.requested_by.to_string(),
+            summary: request.change.summary(),
+            reason: request.reason.clone(),
+            requested_at_ms: request.created.as_ms(),
+            expires_at_ms: request.expires().as_ms(),
+            approved_by: texts(&state.change_approvals(request, asking.now).counting),
+            approvals_needed: state.change_approvals_needed(request),
+            actionable: state.change_actions(asking, request).contains(&(step, None)),
+            command: format!("holdfast change {step} {}", request.id),
+            ..Default::default()
+        })
+    });
+    items.collect()
 }
 
 fn emergency_rotations(state: &State, asking: &Asking<'_>, would_succeed: &dyn Fn(Command) -> bool) -> Vec<v1::ApprovalItem> {

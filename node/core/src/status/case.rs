@@ -53,6 +53,7 @@ pub(super) fn of(rejection: &Rejection) -> Option<String> {
         | Rejection::NotLoggedIn(_)
         | Rejection::UnwrappedBefore { .. }
         | Rejection::AgainstRule { .. }
+        | Rejection::ApprovalRequired { .. }
         | Rejection::RulesMoved { .. } => None,
     }
 }

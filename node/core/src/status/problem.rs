@@ -32,7 +32,7 @@ struct Problem<'a> {
 pub fn http_status(status: &Status) -> StatusCode {
     match (status.code(), text(status, REASON)) {
         (_, Some("not-readable")) => StatusCode::GONE,
-        (_, Some("request-reused" | "against-rule" | "limit")) => StatusCode::UNPROCESSABLE_ENTITY,
+        (_, Some("request-reused" | "against-rule" | "approval-required" | "limit")) => StatusCode::UNPROCESSABLE_ENTITY,
         (_, Some("sealed")) | (Code::Unavailable, _) => StatusCode::SERVICE_UNAVAILABLE,
         (Code::Ok, _) => StatusCode::OK,
         (Code::Unauthenticated, _) => StatusCode::UNAUTHORIZED,

@@ -127,6 +127,7 @@ pub(super) fn kind(rejection: &Rejection) -> (Code, &'static str) {
         Rejection::Sealed { .. } => (Code::FailedPrecondition, "sealed"),
         Rejection::NodeFault(_) => (Code::Internal, "fault"),
         Rejection::AgainstRule { .. } => (Code::InvalidArgument, "against-rule"),
+        Rejection::ApprovalRequired { .. } => (Code::FailedPrecondition, "approval-required"),
         Rejection::RulesMoved { .. } => (Code::Aborted, "rules-moved"),
         Rejection::NotLoggedIn(_) => (Code::Unauthenticated, "not-logged-in"),
         Rejection::UnwrappedBefore { .. } => (Code::PermissionDenied, "unwrapped-before"),

@@ -8,6 +8,7 @@ pub mod acl;
 pub mod archive;
 pub mod audit_streams;
 pub mod break_glass;
+pub mod changes;
 mod contract;
 pub mod credentials;
 pub mod entities;
@@ -59,6 +60,7 @@ macro_rules! each_area {
             Lockout lockout: lockout::Lockout;
             People people: people::People;
             Exposures exposures: exposures::Exposures;
+            Changes changes: changes::Changes;
         }
     };
 }

@@ -234,6 +234,20 @@ pub(super) static CAPS: &[Cap] = &[
         },
     },
     Cap {
+        name: "open-change-requests",
+        max: limits::CHANGE_REQUESTS_MAX,
+        command: "change list",
+        remedy: "apply, reject or cancel some",
+        measure: |state, meter| meter.total(state.areas.changes.requests().filter(|request| request.closure.is_none()).count()),
+    },
+    Cap {
+        name: "protected-folders",
+        max: limits::CHANGE_RULES_MAX,
+        command: "change rule list",
+        remedy: "protect their parent folders instead",
+        measure: |state, meter| meter.total(state.areas.changes.rules().count()),
+    },
+    Cap {
         name: "emergency-rotations",
         max: limits::EMERGENCIES_MAX,
         command: "rotate status",

@@ -2,8 +2,8 @@
 
 use super::{Answer, Decided, Desk};
 use crate::areas::{
-    AreaRow, break_glass::BreakGlassRow, leases::LeaseRow, pipelines::PipelinesRow, pki::PkiRow, protection::ProtectionRow,
-    ssh::SshRow, stores::StoresRow, transit::TransitRow,
+    AreaRow, break_glass::BreakGlassRow, changes::ChangesRow, leases::LeaseRow, pipelines::PipelinesRow, pki::PkiRow,
+    protection::ProtectionRow, ssh::SshRow, stores::StoresRow, transit::TransitRow,
 };
 use crate::event::Event;
 use crate::ids::EnvironmentName;
@@ -147,6 +147,7 @@ impl Dependents<'_> {
             {
                 self.add_object("protective measures", &measure.id);
             }
+            AreaRow::Changes(row) => self.add_change(row),
             // Parts of the objects above, history, and rows of other environments.
             AreaRow::Transit(_)
             | AreaRow::Pki(_)
@@ -169,6 +170,17 @@ impl Dependents<'_> {
             | AreaRow::Lockout(_)
             | AreaRow::Exposures(_)
             | AreaRow::People(_) => {}
+        }
+    }
+
+    fn add_change(&mut self, row: &ChangesRow) {
+        let own = &self.environment.about.name;
+        match row {
+            ChangesRow::Rule(rule) if rule.environment == *own => self.add_object("protected folders", &rule.place()),
+            ChangesRow::Request(request) if request.closure.is_none() && request.change.environment() == Some(own) => {
+                self.add_object("open change requests", &request.id);
+            }
+            ChangesRow::Rule(_) | ChangesRow::Request(_) | ChangesRow::Value(..) => {}
         }
     }
 

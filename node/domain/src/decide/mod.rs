@@ -189,6 +189,7 @@ pub(crate) fn decide_as(
     areas::break_glass::check_effects(&desk, &events)?;
     areas::pipelines::check_effects(&desk, &events)?;
     areas::stores::check_effects(&desk, &events)?;
+    areas::changes::check_effects(&desk, &mut events)?;
     new_names::check(state, &events)?;
     disclosure::review(&desk, &mut events)?;
     Ok((events, answer))

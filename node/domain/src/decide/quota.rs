@@ -8,6 +8,20 @@ use std::fmt::Display;
 
 pub(super) const PROMOTIONS: Quota =
     Quota::capped("open promotions", limits::PROMOTIONS_MAX, limits::OWN_PROMOTIONS_MAX, "apply, reject or cancel some");
+pub(super) const CHANGE_REQUESTS: Quota = Quota::capped(
+    "open change requests",
+    limits::CHANGE_REQUESTS_MAX,
+    limits::OWN_CHANGE_REQUESTS_MAX,
+    "apply, reject or cancel some",
+);
+pub(super) const PENDING_BYTES: Quota = Quota::capped(
+    "bytes of pending values",
+    limits::PENDING_VALUES_BYTES_MAX,
+    limits::OWN_PENDING_VALUES_BYTES_MAX,
+    "apply, reject or cancel some change requests",
+);
+pub(super) const CHANGE_RULES: Quota =
+    Quota::with_reserve("approval rules", limits::CHANGE_RULES_MAX, "protect their parent folder instead");
 pub(super) const EMERGENCIES: Quota = Quota::capped(
     "emergency rotations waiting for approval",
     limits::EMERGENCIES_MAX,

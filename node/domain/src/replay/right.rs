@@ -126,6 +126,10 @@ impl Asked {
             Operation::AlertTest => in_system("test"),
             // One record for many secrets, or for many leases.
             Operation::PromotionPlan
+            | Operation::ChangeRuleSet
+            | Operation::ChangePropose
+            | Operation::ChangeApprove
+            | Operation::ChangeReject
             | Operation::PromotionApprove
             | Operation::PromotionReject
             | Operation::PromotionApply

@@ -126,6 +126,9 @@ fn unnamed_in_environment(operation: Operation) -> &'static [Capability] {
             &[Governance, Read, Create, Update, Delete]
         }
         O::StorePut | O::StoreCheck => &[Read],
+        // Somebody else may apply it, and the records of the writes are then theirs.
+        O::ChangePropose => &[Create, Update, Delete, Metadata, Capability::Destroy, Governance],
+        O::ChangeRead => &[Capability::Approve],
         O::SecretMove => &[Read, Create, Delete],
         O::SchedulePut | O::ConnectionPut | O::CredsRolePut => &[Governance, Read, Update],
         O::ScheduleDelete | O::ConnectionCheck | O::ConnectionDelete => &[Governance],

@@ -3,6 +3,7 @@
 use super::{EnvironmentAbout, Left, Receipt, State};
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::BreakGlassEvent;
+use crate::areas::changes::ChangesEvent;
 use crate::batch::{Batch, Decision};
 use crate::event::{Cause, Event};
 use crate::guard::GuardEvent;
@@ -443,6 +444,7 @@ impl State {
             }
             Event::Guard(GuardEvent::PromotionPlanned { plan }) => vec![(plan.id, None)],
             Event::Area(AreaEvent::BreakGlass(BreakGlassEvent::Requested { request, .. })) => vec![(request.id, None)],
+            Event::Area(AreaEvent::Changes(ChangesEvent::Proposed { request, .. })) => vec![(request.id, None)],
             Event::Area(AreaEvent::Posture(event)) => event.new_id().map(|id| (id, None)).into_iter().collect(),
             Event::Guard(GuardEvent::RulePut { rule }) => vec![(rule.version, None)],
             Event::PolicyPut { version, .. } | Event::RolePut { version, .. } => vec![(*version, None)],

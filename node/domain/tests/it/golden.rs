@@ -92,7 +92,7 @@ mod kinds {
     pub(super) mod rejection {
         use super::Rejection;
         variants!(Rejection: NotAuthenticated Denied Invalid NotFound NotReadable Conflict Exists Limit RequestReused
-            Violation Throttled Sealed NodeFault NotLoggedIn UnwrappedBefore AgainstRule RulesMoved);
+            Violation Throttled Sealed NodeFault NotLoggedIn UnwrappedBefore AgainstRule RulesMoved ApprovalRequired);
         pub(in super::super) fn name(rejection: &Rejection) -> &'static str {
             name_of(rejection)
         }
@@ -214,6 +214,7 @@ fn rejections() -> Vec<Rejection> {
             why: "it wants a digit".into(),
         },
         Rejection::RulesMoved { path: "db/password".into(), rules: Revision(300) },
+        Rejection::ApprovalRequired { action: "changing a".into(), rule: "b".into(), advice: "c".into() },
     ]
 }
 

@@ -42,6 +42,7 @@ fn the_text_of_every_refusal_is_what_it_was_when_it_was_released() {
             "rule c refuses the value of a in b: d",
         ),
         (Rejection::RulesMoved { path: text("a"), rules: Revision(8) }, "the rules for a have changed at record 8: try again"),
+        (Rejection::ApprovalRequired { action: text("a"), rule: text("b"), advice: text("c") }, "a requires approval (b): c"),
     ];
     for (rejection, words) in released {
         assert_eq!(rejection.to_string(), words);

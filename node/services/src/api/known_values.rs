@@ -28,7 +28,9 @@ pub async fn of(services: &ServiceContext, principal: &PrincipalName, since: Sta
     }
     // After the search, so that the summary covers records which left the disk meanwhile.
     let (is_archived, view) = (journal_index::countable(&services.engine, since) > since, services.view());
-    let mut all = if is_archived { view.state.areas().exposures.held_by(&names) } else { Vec::new() };
+    let mut all = view.state.areas().exposures.held_by(&names);
+    // Only the summary names the proposer of a value that someone else has applied.
+    all.retain(|(value, _)| is_archived || view.state.first_written(*value).is_some_and(|written| written >= since));
     for (version, access) in on_disk {
         all.extend(view.state.values_of(version).into_iter().map(|value| (value, access)));
     }

@@ -4,6 +4,7 @@
 pub mod access;
 pub(crate) mod alerts;
 pub mod audit;
+mod changes;
 pub(crate) mod cluster;
 pub mod convert;
 pub mod cursor;
@@ -101,6 +102,7 @@ fn of_areas(door: &Arc<ServiceContext>) -> Routes {
         audit_server::AuditServer: audit::AuditService,
         alerts_server::AlertsServer: alerts::AlertsService,
         promotions_server::PromotionsServer: promotions::PromotionsService,
+        changes_server::ChangesServer: changes::ChangesService,
         value_rules_server::ValueRulesServer: value_rules::ValueRulesService,
         connections_server::ConnectionsServer: rotation::ConnectionsService,
         schedules_server::SchedulesServer: rotation::SchedulesService,

@@ -1,6 +1,6 @@
 //! The service of promotions: values are compared and carried over inside this node; what leaves it are names and sizes.
 
-mod compare;
+pub(super) mod compare;
 mod show;
 
 use crate::api::convert;

@@ -328,7 +328,7 @@ impl ServiceContext {
     }
 
     /// A plaintext held against the rules that this node knows.
-    fn held(&self, view: &View, holding: &Holding<'_>, plaintext: &[u8]) -> Option<Box<Checked>> {
+    pub(crate) fn held(&self, view: &View, holding: &Holding<'_>, plaintext: &[u8]) -> Option<Box<Checked>> {
         let Holding { environment, path, kind, structured } = *holding;
         self.rules.check(&view.state.guard().rules, &Candidate { environment, path, kind, plaintext, structured })
     }
@@ -352,7 +352,7 @@ pub(crate) struct Holding<'a> {
 }
 
 /// The type of what stands there, as this node knows it.
-fn kind_of(view: &View, environment: &EnvironmentName, path: &SecretPath) -> SecretType {
+pub(crate) fn kind_of(view: &View, environment: &EnvironmentName, path: &SecretPath) -> SecretType {
     let home = view.state.environment(environment).ok();
     home.and_then(|home| home.secrets.get(path)).map_or(SecretType::default(), |secret| secret.about.kind)
 }

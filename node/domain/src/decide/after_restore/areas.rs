@@ -7,6 +7,7 @@ use crate::areas::acl::AclEvent;
 use crate::areas::archive::ArchiveEvent;
 use crate::areas::audit_streams::AuditStreamsEvent;
 use crate::areas::break_glass::{BreakGlassEvent, Step};
+use crate::areas::changes::{ChangesEvent, Outcome};
 use crate::areas::credentials::CredentialsEvent;
 use crate::areas::entities::EntitiesEvent;
 use crate::areas::exposures::{Access, ExposureCause, ExposuresEvent, VersionId};
@@ -35,6 +36,7 @@ impl Restore<'_> {
             A::Entities(event) => self.of_entities(event).map(A::Entities),
             A::Offboarding(event) => self.of_offboarding(event).map(A::Offboarding),
             A::Stores(event) => self.of_stores(event).map(A::Stores),
+            A::Changes(event) => of_changes(event).map(A::Changes),
             A::Scan(event) => of_scan(event).map(A::Scan),
             A::BreakGlass(event) => {
                 self.exposed_by_grant(event).map_or_else(|| of_break_glass(event).map(A::BreakGlass), Reapply)
@@ -147,6 +149,19 @@ impl Restore<'_> {
             E::TokensRevoked { .. } | E::LoginsRevoked { .. } => reapply_if(self.is_promotion, event, Ignore),
             E::Transferred { .. } => Review,
         }
+    }
+}
+
+/// A rejected value does not come back. An applied request is open again, because its change is lost too.
+fn of_changes(event: &ChangesEvent) -> AfterRestore<ChangesEvent> {
+    use ChangesEvent as E;
+    match event {
+        E::Closed { outcome: Outcome::Rejected { .. } | Outcome::Cancelled, .. } => reapply(event),
+        E::RuleSet { .. } => Review,
+        E::RuleRemoved { .. } | E::Proposed { .. } | E::Approved { .. } | E::Closed { outcome: Outcome::Applied { .. }, .. } => {
+            Lost
+        }
+        E::Closed { outcome: Outcome::Expired, .. } | E::Rewrapped { .. } | E::Exempted { .. } => Ignore,
     }
 }
 

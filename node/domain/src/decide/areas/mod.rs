@@ -4,6 +4,7 @@ pub(super) mod acl;
 mod archive;
 mod audit_streams;
 pub(crate) mod break_glass;
+pub(super) mod changes;
 pub(super) mod credentials;
 mod entities;
 mod exposures;
@@ -57,6 +58,7 @@ pub(super) fn permit_again(desk: &Desk<'_>, command: &AreaCommand) -> Result<(),
     match command {
         AreaCommand::Leases(command) => return leases::permit_again(desk, command),
         AreaCommand::BreakGlass(command) => return break_glass::permit_again(desk, command),
+        AreaCommand::Changes(command) => return changes::permit_again(desk, command),
         AreaCommand::Pipelines(command) => return pipelines::permit(desk, command),
         AreaCommand::Pki(command) => return pki::permit_again(desk, command),
         AreaCommand::Posture(command) => return posture::permit(desk, command),

@@ -1,4 +1,4 @@
-//! Which approvals of promotions and emergencies count: those of principals who could still give them.
+//! Which approvals of promotions, change requests and emergencies count: those of principals who could still give them.
 
 use super::notice;
 use crate::decide::Desk;
@@ -13,7 +13,7 @@ use crate::state::State;
 use crate::token::Token;
 use std::collections::BTreeSet;
 
-/// Who approved a promotion or an emergency.
+/// Who approved a promotion, a change request or an emergency.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Approvals<'a> {
     /// Who could still do so.
@@ -22,11 +22,10 @@ pub struct Approvals<'a> {
     pub lapsed: Vec<&'a PrincipalName>,
 }
 
-impl Desk<'_> {
-    /// That as many approved a plan as its target wants, and could do so still.
-    pub(super) fn check_approved(&self, plan: &Promotion) -> Result<(), Rejection> {
-        let needed = self.state.approvals_needed(plan);
-        let Approvals { counting, lapsed } = self.state.approvals(plan, self.context.stamp);
+impl Approvals<'_> {
+    /// Refuses `what` if too few are valid.
+    pub(in crate::decide) fn require(self, what: String, needed: u32) -> Result<(), Rejection> {
+        let Approvals { counting, lapsed } = self;
         if counting.len() >= needed as usize {
             return Ok(());
         }
@@ -35,7 +34,16 @@ impl Desk<'_> {
             let who: Vec<_> = lapsed.into_iter().map(PrincipalName::as_str).collect();
             found += &format!(" ({} approved it but no longer has permission to)", who.join(", "));
         }
-        Err(Rejection::Conflict { path: format!("promotion {}", plan.id), found, expected: "approved".into() })
+        Err(Rejection::Conflict { path: what, found, expected: "approved".into() })
+    }
+}
+
+impl Desk<'_> {
+    /// That as many approved a plan as its target wants, and could do so still.
+    pub(super) fn check_approved(&self, plan: &Promotion) -> Result<(), Rejection> {
+        self.state
+            .approvals(plan, self.context.stamp)
+            .require(format!("promotion {}", plan.id), self.state.approvals_needed(plan))
     }
 
     /// An alert if one person may have asked for `what` and approved it under another name, or approved it under two. That is not refused, because an
@@ -108,8 +116,6 @@ impl State {
         self.approvals_on((environment, &paths), &emergency.asked_by, &emergency.approved_by, now)
     }
 
-    /// Each person counts once, and the one who asked does not count, whatever names they log in by. That two names belong to one person can
-    /// become known after an approval.
     fn approvals_on<'a>(
         &self,
         place: (&EnvironmentName, &[&str]),
@@ -117,12 +123,24 @@ impl State {
         approved_by: &'a [PrincipalName],
         now: Stamp,
     ) -> Approvals<'a> {
+        self.count_people(asked_by, approved_by, now, |who| self.could(who, Capability::Approve, place, now))
+    }
+
+    /// Each person counts once, and the one who asked does not count, whatever names they log in by. That two names belong to one person can
+    /// become known after an approval.
+    pub(in crate::decide) fn count_people<'a>(
+        &self,
+        asked_by: &PrincipalName,
+        approved_by: &'a [PrincipalName],
+        now: Stamp,
+        could_approve: impl Fn(&PrincipalName) -> bool,
+    ) -> Approvals<'a> {
         let requester = self.person(asked_by);
         let mut counted: Vec<&PrincipalName> = Vec::new();
         let (counting, lapsed) = approved_by.iter().partition(|who| {
             let is_another =
                 self.person(who).why_same(&requester).is_none() && !counted.iter().any(|other| self.are_one(other, who, now));
-            let counts = is_another && self.could(who, Capability::Approve, place, now);
+            let counts = is_another && could_approve(who);
             if counts {
                 counted.push(*who);
             }

@@ -1,6 +1,8 @@
 //! Looking into a value by a rule: whoever has rules look into a value that he did not bring learns of it, a bit at a time, so he
 //! has to be somebody who may read it, and it stands in the journal as a read.
 
+use crate::areas::AreaCommand;
+use crate::areas::changes::{Change, ChangesCommand};
 use crate::command::Command;
 use crate::decide::Desk;
 use crate::decide::disclosure::read_record;
@@ -47,6 +49,10 @@ pub(crate) fn looked_into(state: &State, command: &Command, rejection: &Rejectio
         }
         Command::Copy { environment, from, .. } | Command::Move { environment, from, .. } => one(environment, from, None),
         Command::Rollback { environment, path, to, .. } => one(environment, path, Some(*to)),
+        Command::Area(command) => match &**command {
+            AreaCommand::Changes(command) => return looked_into_by_change(state, command, rejection),
+            _ => None,
+        },
         Command::Guard(command) => match &**command {
             GuardCommand::ApplyPromotion { id, .. } => return looked_into_by_plan(state, *id, rejection),
             _ => None,
@@ -54,6 +60,18 @@ pub(crate) fn looked_into(state: &State, command: &Command, rejection: &Rejectio
         _ => None,
     };
     looked.into_iter().collect()
+}
+
+/// The same for the commands that the items of a change request stand for.
+fn looked_into_by_change(state: &State, command: &ChangesCommand, rejection: &Rejection) -> Vec<Event> {
+    let (change, prepared) = match command {
+        ChangesCommand::Propose { change, prepared, .. } => (Some(change), prepared),
+        ChangesCommand::Apply { id, prepared } => (state.areas.changes.request(*id).map(|request| &request.change), prepared),
+        _ => return Vec::new(),
+    };
+    let Some(Change::Secrets { environment, items }) = change else { return Vec::new() };
+    let commands = items.iter().zip(prepared).filter_map(|(item, prepared)| item.command(environment, prepared));
+    commands.flat_map(|command| looked_into(state, &command, rejection)).collect()
 }
 
 /// All of a plan up to the one that is refused: that those before it were not tells something of them, too.

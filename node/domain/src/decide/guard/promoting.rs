@@ -270,7 +270,8 @@ impl crate::state::State {
     /// Approvals that this plan needs.
     #[must_use]
     pub fn approvals_needed(&self, plan: &Promotion) -> u32 {
-        self.guard.settings.of(&plan.to).approvals
+        let of_folders = self.areas.changes.approvals_for(&plan.to, plan.writing().map(|item| &item.to));
+        self.guard.settings.of(&plan.to).approvals.max(of_folders)
     }
 }
 

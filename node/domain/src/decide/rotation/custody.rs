@@ -129,6 +129,7 @@ impl State {
     #[must_use]
     pub fn may_replace(&self, trigger: Trigger, environment: &EnvironmentName, secret: &Secret) -> bool {
         self.custody(environment, secret).objection(trigger).is_none()
+            && crate::decide::areas::changes::check_rotation(self, environment, secret).is_ok()
     }
 
     /// Whether `rotate now` has to name this secret. A folder, a type or a reader does not select what `--ttl 0s` marks as permanent,

@@ -400,6 +400,7 @@ impl State {
         super::areas::stores::check_not_pulled(self, environment, path)?;
         let home = self.rotation.of(environment);
         home.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("rotation schedule for", path))?;
+        super::areas::changes::check_rotation(self, environment, secret)?;
         if home.custody(secret) == Custody::IssuedElsewhere(Origin::Disconnected) {
             return Err(Rejection::invalid(format!(
                 "{path} was rotated through a connection that it no longer has, and the rotation target would reject a new value: \

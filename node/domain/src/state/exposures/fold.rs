@@ -134,6 +134,7 @@ impl State {
     }
 
     fn note_departure(&mut self, principal: &PrincipalName, at: &At<'_>) {
+        self.areas.changes.cancel_all_of(principal, at, &mut self.digest);
         self.areas.exposures.set_departure(principal, Some(Departure { record: at.seq, is_searched: false }), &mut self.digest);
     }
 

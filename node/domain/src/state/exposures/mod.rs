@@ -177,6 +177,13 @@ impl State {
         all.collect()
     }
 
+    /// When a secret first had this value, among the versions that it keeps.
+    #[must_use]
+    pub fn first_written(&self, value: ValueId) -> Option<crate::ids::Stamp> {
+        let mut versions = self.find_secret(value.secret)?.1.versions.iter();
+        versions.find(|version| ValueId::of(value.secret, version) == value).map(|version| version.created)
+    }
+
     fn kept_value(&self, VersionId { secret, number }: VersionId) -> Option<ValueId> {
         Some(ValueId::of(secret, self.find_secret(secret)?.1.version(number)?))
     }

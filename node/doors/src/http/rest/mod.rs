@@ -142,7 +142,7 @@ async fn answer(
 fn body_limits(operation: &Operation) -> &'static JsonLimits {
     match operation.call {
         "Secrets.Put" | "Secrets.Patch" => &limits::VALUE,
-        "Secrets.Transact" => &limits::TRANSACTION,
+        "Secrets.Transact" | "Changes.Propose" => &limits::TRANSACTION,
         "Secrets.TransactMany" => &limits::TRANSACTIONS,
         call if call.starts_with("Transit.") => &limits::BATCH,
         _ => &limits::SETTINGS,

@@ -39,6 +39,7 @@ pub(crate) fn in_fields(response: &DynamicMessage, subject: &str) -> Vec<String>
             let v1::VersionsResponse { warning, copies, .. } = typed(response);
             warning.into_iter().chain(copies).collect()
         }
+        "ChangeRequest" => typed::<v1::ChangeRequest>(response).items.into_iter().filter_map(|item| item.warning).collect(),
         "Promotion" => typed::<v1::Promotion>(response).items.into_iter().filter_map(|item| item.warning).collect(),
         "UserResponse" if typed::<v1::UserResponse>(response).has_remaining => {
             vec![format!("{subject} leaves active credentials or settings behind: offboard {subject} to see and revoke them")]

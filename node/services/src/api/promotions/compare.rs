@@ -9,7 +9,7 @@ use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::Zeroize;
 
 /// The value that comes, beside the one that stands there.
-pub(super) fn difference((from, new): (&SealRef, &SecretBytes), (to, old): (&SealRef, &SecretBytes)) -> Difference {
+pub(crate) fn difference((from, new): (&SealRef, &SecretBytes), (to, old): (&SealRef, &SecretBytes)) -> Difference {
     let mut difference = Difference { from_bytes: from.size_bytes, to_bytes: to.size_bytes, ..Difference::default() };
     let same = from.structured == to.structured && new.expose() == old.expose();
     difference.kind = if same { DifferenceKind::Same } else { DifferenceKind::Changed };

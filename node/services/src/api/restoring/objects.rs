@@ -5,6 +5,7 @@
 
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 
+use node_domain::areas::changes::ChangesRow;
 use node_domain::areas::{
     AreaRow,
     audit_streams::AuditStreamsRow,
@@ -96,6 +97,7 @@ fn of_area(row: &AreaRow) -> Reported {
             in_cluster("audit streams", Audit, &stream.name, stream.version)
         }
         AreaRow::AuditStreams(AuditStreamsRow::Retention(home, keep_ms)) => setting(home, "audit retention", keep_ms),
+        AreaRow::Changes(ChangesRow::Rule(rule)) => in_environment("protected folders", &rule.environment, &rule.place(), rule),
         AreaRow::Scan(consent) => setting(&consent.environment, "scanning", consent),
         AreaRow::Protection(ProtectionRow::Canary(canary)) => setting(&canary.environment, "canaries", canary.secret),
         AreaRow::Protection(ProtectionRow::Rule(rule)) => cluster_setting("protection rules", rule),
@@ -106,6 +108,7 @@ fn of_area(row: &AreaRow) -> Reported {
         // These expire by themselves.
         AreaRow::Ssh(SshRow::Password(_))
         | AreaRow::Leases(LeaseRow::Lease(_))
+        | AreaRow::Changes(ChangesRow::Request(_) | ChangesRow::Value(..))
         | AreaRow::Protection(ProtectionRow::Silence(_) | ProtectionRow::Measure(_) | ProtectionRow::Escalation(_)) => None,
         // History and progress.
         AreaRow::Archive(_)

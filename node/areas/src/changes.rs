@@ -1,0 +1,82 @@
+//! Background work and metrics of change requests. Their service is in `node-services`, beside the writes that it shares its parsers with.
+
+use crate::feature::{BackgroundTask, Feature, FeatureContext};
+use node_core::engine::{Engine, View};
+use node_domain::State;
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::changes::{ChangeRequest, ChangesUpkeep};
+use node_domain::ids::Stamp;
+use node_services::counted::{Metric, gauge};
+use node_services::request::ServiceContext;
+use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use std::sync::Arc;
+use std::time::Duration;
+
+const UPKEEP: PeriodicTask = PeriodicTask {
+    name: "changes",
+    period: Duration::from_secs(5),
+    failed: "a change request could not be expired or re-encrypted",
+};
+
+const METRICS: &[Metric] = &[
+    gauge("holdfast_change_requests_open", "", "Change requests that wait to be approved or applied"),
+    gauge("holdfast_change_request_oldest_seconds", "", "Age of the oldest open change request; 0 if there is none"),
+];
+
+pub(crate) struct Changes(FeatureContext);
+
+impl Feature for Changes {
+    fn new(context: &FeatureContext) -> Changes {
+        Changes(context.clone())
+    }
+
+    fn metrics() -> &'static [Metric] {
+        METRICS
+    }
+
+    fn tasks(&self) -> Vec<BackgroundTask> {
+        let services = self.0.services.clone();
+        let steps = move |engine: &Engine, view: &View| plan(engine, &view.state, services.authn.clock.log_time(&view.state));
+        vec![
+            Box::pin(run_periodically(self.0.services.engine.clone(), self.0.replica.clone(), UPKEEP, steps)),
+            Box::pin(report_metrics(self.0.services.clone())),
+        ]
+    }
+}
+
+fn plan(engine: &Engine, state: &State, now: Stamp) -> Vec<AreaUpkeep> {
+    let unclosed = state.areas().changes.requests().filter(|request| request.closure.is_none());
+    let steps = unclosed.flat_map(|request| {
+        if request.is_open(now) { rewraps(engine, state, request) } else { vec![ChangesUpkeep::Expire { id: request.id }] }
+    });
+    steps.take(STEPS_MAX).map(AreaUpkeep::Changes).collect()
+}
+
+/// Moves pending values to the newest key of their environment, so that the older one can be retired.
+fn rewraps(engine: &Engine, state: &State, request: &ChangeRequest) -> Vec<ChangesUpkeep> {
+    let home = state.open_environments().find(|home| request.change.environment() == Some(&home.about.name));
+    let (Some(home), id) = (home, request.id) else { return Vec::new() };
+    let older = state.areas().changes.values(id).filter(|(_, value)| value.seal.key_version < home.about.newest_key());
+    let steps = older.filter_map(|(item, value)| {
+        let rewrapped = engine.sealing.rewrap(&home.about, &value.seal, value.payload.as_ref()?);
+        let rewrapped = rewrapped.inspect_err(|why| tracing::warn!(request = id, %why, "a pending value cannot be decrypted"));
+        Some(ChangesUpkeep::Rewrap { id, item, sealed: Box::new(rewrapped.ok()??) })
+    });
+    steps.collect()
+}
+
+async fn report_metrics(services: Arc<ServiceContext>) {
+    loop {
+        set_gauges(&services);
+        tokio::time::sleep(UPKEEP.period).await;
+    }
+}
+
+fn set_gauges(services: &ServiceContext) {
+    let view = services.view();
+    let now = services.authn.clock.log_time(&view.state);
+    let open: Vec<_> = view.state.areas().changes.requests().filter(|request| request.is_open(now)).collect();
+    let oldest_ms = open.first().map_or(0, |oldest| now.as_ms().saturating_sub(oldest.created.as_ms()));
+    metrics::gauge!("holdfast_change_requests_open").set(open.len() as f64);
+    metrics::gauge!("holdfast_change_request_oldest_seconds").set(oldest_ms as f64 / 1000.0);
+}

@@ -1,0 +1,62 @@
+//! What callers and the leader ask about change requests.
+
+use super::event::subject;
+use super::{Change, ChangeRule, Prepared};
+use crate::areas::Described;
+use crate::ids::EnvironmentName;
+use crate::operation::Operation;
+use crate::sealed::Sealed;
+use serde::{Deserialize, Serialize};
+
+/// What callers ask. `prepared` has one entry for each of [`Change::items`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum ChangesCommand {
+    SetRule(ChangeRule),
+    ListRules { environment: Option<EnvironmentName> },
+    Propose { change: Change, reason: String, prepared: Vec<Prepared> },
+    Read { id: u64 },
+    List,
+    Approve { id: u64 },
+    Reject { id: u64, reason: String },
+    Cancel { id: u64 },
+    Apply { id: u64, prepared: Vec<Prepared> },
+}
+
+/// What the leader asks by itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum ChangesUpkeep {
+    Expire { id: u64 },
+    Rewrap { id: u64, item: u32, sealed: Box<Sealed> },
+}
+
+impl Described for ChangesCommand {
+    fn describe(&self) -> (Operation, String, String) {
+        let of_request = |operation, id: &u64| (operation, String::new(), subject(*id));
+        let name = |environment: Option<&EnvironmentName>| environment.map(ToString::to_string).unwrap_or_default();
+        match self {
+            Self::SetRule(rule) => (Operation::ChangeRuleSet, rule.environment.to_string(), rule.folder.clone()),
+            Self::ListRules { environment } => (Operation::ChangeRuleList, name(environment.as_ref()), String::new()),
+            Self::Propose { change, .. } => {
+                let first = change.items().first().map_or(change.kind(), |item| item.path.as_str());
+                (Operation::ChangePropose, name(change.environment()), first.to_owned())
+            }
+            Self::Read { id } => of_request(Operation::ChangeRead, id),
+            Self::List => (Operation::ChangeRead, String::new(), String::new()),
+            Self::Approve { id } => of_request(Operation::ChangeApprove, id),
+            Self::Reject { id, .. } => of_request(Operation::ChangeReject, id),
+            Self::Cancel { id } => of_request(Operation::ChangeCancel, id),
+            Self::Apply { id, .. } => of_request(Operation::ChangeApply, id),
+        }
+    }
+}
+
+impl Described for ChangesUpkeep {
+    fn describe(&self) -> (Operation, String, String) {
+        match self {
+            Self::Expire { id } => (Operation::ChangeExpire, String::new(), subject(*id)),
+            Self::Rewrap { id, .. } => (Operation::ChangeRewrap, String::new(), subject(*id)),
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! What a request does to one secret.
+
+use crate::command::{Command, Expectation, Selection};
+use crate::guard::Difference;
+use crate::ids::{EnvironmentName, SecretId, SecretPath, Stamp};
+use crate::sealed::{Held, Sealed};
+use crate::secret::{AboutChange, Secret};
+use serde::{Deserialize, Serialize};
+
+/// The change of one secret, without its value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangeItem {
+    /// The secret that changes.
+    pub path: SecretPath,
+    /// How it changes.
+    pub step: Step,
+    /// What was at `path` when the request was created.
+    pub reviewed: Option<Reviewed>,
+    /// The same for [`Step::other_path`].
+    pub other_reviewed: Option<Reviewed>,
+    /// The masked diff, if the step adds a version.
+    pub difference: Option<Difference>,
+}
+
+/// The ordinary command that an item stands for. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum Step {
+    Put(AboutChange),
+    Patch,
+    Rollback { to: u64 },
+    Copy { from: SecretPath },
+    Delete(Selection),
+    Undelete(Selection),
+    Destroy(Selection),
+    Metadata(AboutChange),
+    Move { to: SecretPath },
+}
+
+/// Identifies the state of a secret. Any change of its versions or metadata gives another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct Reviewed {
+    pub secret: SecretId,
+    pub newest: u64,
+    pub updated: Stamp,
+}
+
+/// What the receiving node adds to an item, because the leader's decision cannot decrypt.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Prepared {
+    /// The value of the new version, checked against the value rules.
+    pub sealed: Option<Sealed>,
+    /// The check of the current value for a new path or type.
+    pub held: Option<Box<Held>>,
+    /// The proposer's own precondition.
+    pub expect: Option<Expectation>,
+}
+
+impl ChangeItem {
+    /// The paths that it writes to.
+    pub fn changed_paths(&self) -> impl Iterator<Item = &SecretPath> {
+        let target = if let Step::Move { to } = &self.step { Some(to) } else { None };
+        std::iter::once(&self.path).chain(target)
+    }
+
+    /// The command that makes the change. `None` if it needs a value that `prepared` lacks.
+    pub(crate) fn command(&self, environment: &EnvironmentName, prepared: &Prepared) -> Option<Command> {
+        let (environment, path) = (environment.clone(), self.path.clone());
+        let Prepared { sealed, held, .. } = prepared.clone();
+        let expect = Some(self.reviewed.map_or(Expectation::Absent, |reviewed| Expectation::Version(reviewed.newest)));
+        Some(match self.step.clone() {
+            Step::Put(about) => Command::Put { environment, path, sealed: sealed?, expect, about, patch: false },
+            Step::Patch => {
+                Command::Put { environment, path, sealed: sealed?, expect, about: AboutChange::default(), patch: true }
+            }
+            Step::Rollback { to } => Command::Rollback { environment, path, to, sealed: sealed?, expect },
+            Step::Copy { from } => Command::Copy { environment, from, to: path, sealed: sealed?, expect },
+            Step::Delete(versions) => Command::Delete { environment, path, versions },
+            Step::Undelete(versions) => Command::Undelete { environment, path, versions },
+            Step::Destroy(versions) => Command::Destroy { environment, path, versions },
+            Step::Metadata(about) => Command::SetMetadata { environment, path, about, held },
+            Step::Move { to } => Command::Move { environment, from: path, to, held },
+        })
+    }
+
+    pub(super) fn size_hint(&self) -> usize {
+        let step = match &self.step {
+            Step::Put(about) | Step::Metadata(about) => about.size_hint(),
+            Step::Delete(Selection::These(versions))
+            | Step::Undelete(Selection::These(versions))
+            | Step::Destroy(Selection::These(versions)) => versions.len() * 9,
+            step => step.other_path().map_or(0, |path| path.as_str().len()),
+        };
+        let fields = self.difference.iter().flat_map(|diff| diff.added.iter().chain(&diff.removed).chain(&diff.changed));
+        96 + self.path.as_str().len() + step + fields.map(|name| name.len() + 4).sum::<usize>()
+    }
+}
+
+impl Step {
+    /// Its name in the API.
+    #[must_use]
+    pub fn word(&self) -> &'static str {
+        match self {
+            Step::Put(_) => "put",
+            Step::Patch => "patch",
+            Step::Rollback { .. } => "rollback",
+            Step::Copy { .. } => "copy",
+            Step::Delete(_) => "delete",
+            Step::Undelete(_) => "undelete",
+            Step::Destroy(_) => "destroy",
+            Step::Metadata(_) => "metadata",
+            Step::Move { .. } => "move",
+        }
+    }
+
+    /// The source of a copy, or the target of a move.
+    #[must_use]
+    pub fn other_path(&self) -> Option<&SecretPath> {
+        match self {
+            Step::Copy { from: path } | Step::Move { to: path } => Some(path),
+            _ => None,
+        }
+    }
+
+    /// Whether the proposer entered a value, which is stored until the request is closed.
+    pub(crate) fn has_pending_value(&self) -> bool {
+        matches!(self, Step::Put(_) | Step::Patch)
+    }
+}
+
+impl Reviewed {
+    /// The current state of a secret.
+    #[must_use]
+    pub fn of(secret: &Secret) -> Reviewed {
+        Reviewed { secret: secret.id, newest: secret.newest, updated: secret.updated }
+    }
+}

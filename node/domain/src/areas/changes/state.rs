@@ -1,0 +1,205 @@
+//! The stored rules, requests and pending values.
+
+use super::{ChangeRequest, ChangeRule, ChangesCommand, ChangesEvent, ChangesUpkeep, Closure, Outcome};
+use crate::areas::Area;
+use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
+use crate::limits;
+use crate::policy::vault_settings::is_setting;
+use crate::record::{At, Digest};
+use crate::sealed::Sealed;
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The state of the area.
+#[derive(Clone, Debug, Default)]
+pub struct Changes {
+    /// By environment and folder. Invariant: no inner map is empty.
+    rules: OrdMap<EnvironmentName, OrdMap<String, Arc<ChangeRule>>>,
+    requests: OrdMap<u64, Arc<ChangeRequest>>,
+    /// By request and item. Invariant: only of requests that are not closed.
+    values: OrdMap<(u64, u32), Arc<Sealed>>,
+}
+
+/// One row of a snapshot.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum ChangesRow {
+    Rule(Arc<ChangeRule>),
+    Request(Arc<ChangeRequest>),
+    Value((u64, u32), Arc<Sealed>),
+}
+
+impl Changes {
+    /// Whether any folder is protected.
+    #[must_use]
+    pub fn has_rules(&self) -> bool {
+        !self.rules.is_empty()
+    }
+
+    /// All rules, by environment and folder.
+    pub fn rules(&self) -> impl Iterator<Item = &ChangeRule> {
+        self.rules.values().flat_map(|rules| rules.values()).map(|rule| &**rule)
+    }
+
+    /// The rule of exactly this folder.
+    #[must_use]
+    pub fn rule(&self, environment: &EnvironmentName, folder: &str) -> Option<&ChangeRule> {
+        self.rules.get(environment)?.get(folder).map(|rule| &**rule)
+    }
+
+    /// The rules that protect a path, at the cost of one lookup per folder. Settings of the Vault API are not secrets, and have none.
+    #[must_use]
+    pub fn covering(&self, environment: &EnvironmentName, path: &SecretPath) -> Vec<&ChangeRule> {
+        let Some(rules) = self.rules.get(environment).filter(|_| !is_setting(environment, path)) else { return Vec::new() };
+        let path = path.as_str();
+        let folders = std::iter::once("").chain(path.match_indices('/').map(|(at, _)| &path[..=at]));
+        folders.filter_map(|folder| rules.get(folder)).map(|rule| &**rule).collect()
+    }
+
+    /// The approvals that a change of all these paths needs. 0 if none is protected.
+    pub fn approvals_for<'a>(&self, environment: &EnvironmentName, paths: impl Iterator<Item = &'a SecretPath>) -> u32 {
+        paths.flat_map(|path| self.covering(environment, path)).map(|rule| rule.approvals).max().unwrap_or(0)
+    }
+
+    /// All stored requests, oldest first.
+    pub fn requests(&self) -> impl Iterator<Item = &ChangeRequest> {
+        self.requests.values().map(|request| &**request)
+    }
+
+    /// The request with this id.
+    #[must_use]
+    pub fn request(&self, id: u64) -> Option<&ChangeRequest> {
+        self.requests.get(&id).map(|request| &**request)
+    }
+
+    /// The pending values of a request, each with the position of its item.
+    pub fn values(&self, id: u64) -> impl Iterator<Item = (u32, &Sealed)> {
+        self.values.range((id, 0)..=(id, u32::MAX)).map(|((_, item), value)| (*item, &**value))
+    }
+
+    /// The pending value of one item.
+    #[must_use]
+    pub fn value(&self, id: u64, item: u32) -> Option<&Sealed> {
+        self.values.get(&(id, item)).map(|value| &**value)
+    }
+
+    /// Cancels the open requests of someone who leaves: a value that they know must not go into use afterwards.
+    pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, at: &At<'_>, digest: &mut Digest) {
+        let theirs = self.requests().filter(|request| request.closure.is_none() && request.requested_by == *leaver);
+        let ids: Vec<_> = theirs.map(|request| request.id).collect();
+        for id in ids {
+            self.close(id, Outcome::Cancelled, at, digest).expect("the request is open");
+        }
+    }
+
+    /// Stores a row, and returns the one that it replaces.
+    fn insert(&mut self, row: ChangesRow) -> Option<ChangesRow> {
+        match row {
+            ChangesRow::Rule(rule) => {
+                let rules = self.rules.entry(rule.environment.clone()).or_default();
+                rules.insert(rule.folder.clone(), rule).map(ChangesRow::Rule)
+            }
+            ChangesRow::Request(request) => self.requests.insert(request.id, request).map(ChangesRow::Request),
+            ChangesRow::Value(key, value) => self.values.insert(key, value).map(|old| ChangesRow::Value(key, old)),
+        }
+    }
+
+    fn put(&mut self, row: ChangesRow, digest: &mut Digest) {
+        digest.add(Self::ROWS, &row);
+        if let Some(old) = self.insert(row) {
+            digest.subtract(Self::ROWS, &old);
+        }
+    }
+
+    fn update(&mut self, id: u64, digest: &mut Digest, change: impl FnOnce(&mut ChangeRequest)) -> Result<(), &'static str> {
+        let mut request = self.request(id).filter(|request| request.closure.is_none()).ok_or("its request is not open")?.clone();
+        change(&mut request);
+        self.put(ChangesRow::Request(Arc::new(request)), digest);
+        Ok(())
+    }
+
+    fn close(&mut self, id: u64, outcome: Outcome, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        let closure = Closure { by: at.actor.cloned(), outcome };
+        self.update(id, digest, |request| request.closure = Some(closure))?;
+        let keys: Vec<_> = self.values(id).map(|(item, _)| (id, item)).collect();
+        for key in keys {
+            if let Some(old) = self.values.remove(&key) {
+                digest.subtract(Self::ROWS, &ChangesRow::Value(key, old));
+            }
+        }
+        Ok(())
+    }
+
+    fn make_room(&mut self, digest: &mut Digest) {
+        let oldest_closed = self.requests().find(|request| request.closure.is_some()).map(|request| request.id);
+        if self.requests.len() >= limits::CHANGE_REQUESTS_MAX
+            && let Some(old) = oldest_closed.and_then(|id| self.requests.remove(&id))
+        {
+            digest.subtract(Self::ROWS, &ChangesRow::Request(old));
+        }
+    }
+}
+
+impl Area for Changes {
+    type Command = ChangesCommand;
+    type Upkeep = ChangesUpkeep;
+    type Event = ChangesEvent;
+    type Row = ChangesRow;
+
+    const ROWS: u8 = 246;
+
+    fn fold(&mut self, event: &ChangesEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        match event {
+            ChangesEvent::RuleSet { rule } => self.put(ChangesRow::Rule(Arc::new(rule.clone())), digest),
+            ChangesEvent::RuleRemoved { environment, folder } => {
+                let rules = self.rules.get_mut(environment).ok_or("its environment has no rules")?;
+                digest.subtract(Self::ROWS, &ChangesRow::Rule(rules.remove(folder).ok_or("its rule does not exist")?));
+                if rules.is_empty() {
+                    self.rules.remove(environment);
+                }
+            }
+            ChangesEvent::Proposed { proposal, sealed, .. } => {
+                self.make_room(digest);
+                self.put(ChangesRow::Request(Arc::new(ChangeRequest::clone(proposal))), digest);
+                for (item, value) in sealed {
+                    self.put(ChangesRow::Value((proposal.id, *item), Arc::new(value.clone())), digest);
+                }
+            }
+            ChangesEvent::Approved { request } => {
+                let approver = at.actor.ok_or("an approval has no actor")?;
+                self.update(request.id, digest, |request| request.approved_by.push(approver.clone()))?;
+            }
+            ChangesEvent::Closed { request, outcome } => {
+                self.close(request.id, outcome.clone(), at, digest)?;
+            }
+            ChangesEvent::Rewrapped { request, item, sealed } => {
+                let reuse = self.value(request.id, *item).ok_or("its pending value does not exist")?.reuse;
+                self.put(ChangesRow::Value((request.id, *item), Arc::new(Sealed { reuse, ..Sealed::clone(sealed) })), digest);
+            }
+            ChangesEvent::Exempted { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = ChangesRow> + '_ {
+        let rules = self.rules.values().flat_map(|rules| rules.values()).cloned().map(ChangesRow::Rule);
+        let values = self.values.iter().map(|(key, value)| ChangesRow::Value(*key, value.clone()));
+        rules.chain(self.requests.values().cloned().map(ChangesRow::Request)).chain(values)
+    }
+
+    fn take(&mut self, row: ChangesRow) {
+        self.insert(row);
+    }
+
+    /// Rules and items are checked when they are proposed, which is before their own records.
+    fn new_names<'a>(&self, _event: &'a ChangesEvent) -> Vec<&'a str> {
+        Vec::new()
+    }
+
+    fn sealed_by(&self, environment: &EnvironmentName, version: u32) -> Option<&'static str> {
+        let own = self.requests().filter(|request| request.change.environment() == Some(environment));
+        let mut values = own.flat_map(|request| self.values(request.id));
+        values.any(|(_, value)| value.seal.key_version == version).then_some("a pending value of a change request")
+    }
+}

@@ -1,0 +1,78 @@
+//! What differs between the kinds of change. A new kind adds an arm to each function.
+
+use super::{rules, secrets};
+use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared};
+use crate::decide::Desk;
+use crate::event::Event;
+use crate::ids::{PrincipalName, SecretPath, Stamp};
+use crate::policy::Capability;
+use crate::rejection::Rejection;
+use crate::state::State;
+
+/// Checks that the caller may propose the change. Returns it as it is stored, and the records of what was read for it.
+pub(super) fn reviewed(desk: &Desk<'_>, change: &Change, prepared: &[Prepared]) -> Result<(Change, Vec<Event>), Rejection> {
+    match change {
+        Change::Secrets { environment, items } => secrets::reviewed(desk, environment, items, prepared),
+        Change::Rule { before, after } => Ok((rules::reviewed(desk, before, after.as_ref())?, Vec::new())),
+    }
+}
+
+/// The approvals that it needs under the current rules.
+pub(super) fn needed(state: &State, change: &Change) -> u32 {
+    match change {
+        Change::Secrets { environment, items } => {
+            state.areas.changes.approvals_for(environment, items.iter().flat_map(ChangeItem::changed_paths)).max(1)
+        }
+        Change::Rule { before, .. } => before.approvals,
+    }
+}
+
+/// Checks the permission to approve or reject it.
+pub(super) fn permit_approval(desk: &Desk<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
+    match &request.change {
+        Change::Secrets { environment, items } => {
+            let mut paths = items.iter().flat_map(ChangeItem::changed_paths);
+            paths.try_for_each(|path| desk.permit(Capability::Approve, environment, path.clone()).map(drop))
+        }
+        Change::Rule { before, .. } => rules::permit(desk, Capability::Approve, before),
+    }
+}
+
+/// Whether a principal has that permission, by a token or by its next login.
+pub(super) fn could_approve(state: &State, request: &ChangeRequest, who: &PrincipalName, now: Stamp) -> bool {
+    match &request.change {
+        Change::Secrets { environment, items } => {
+            let paths: Vec<_> = items.iter().flat_map(ChangeItem::changed_paths).map(SecretPath::as_str).collect();
+            state.could(who, Capability::Approve, (environment, paths.as_slice()), now)
+        }
+        Change::Rule { before, .. } => rules::could_approve(state, before, who, now),
+    }
+}
+
+/// Refuses a change if what its approvers reviewed has changed since.
+pub(super) fn check_fresh(state: &State, change: &Change) -> Result<(), Rejection> {
+    match change {
+        Change::Secrets { environment, items } => secrets::check_fresh(state, environment, items),
+        Change::Rule { before, .. } => rules::check_fresh(state, before),
+    }
+}
+
+/// Checks the permission to apply it once it is approved.
+pub(super) fn permit_apply(desk: &Desk<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
+    match &request.change {
+        Change::Secrets { environment, items } => secrets::permit(desk, environment, items),
+        Change::Rule { before, .. } => rules::permit_setting(desk, before),
+    }
+}
+
+/// The records that make the change, which are the first of their decision, and the new version of each item.
+pub(super) fn effects(
+    desk: &Desk<'_>,
+    request: &ChangeRequest,
+    prepared: &[Prepared],
+) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
+    match &request.change {
+        Change::Secrets { environment, .. } => secrets::effects(desk, environment, request, prepared),
+        Change::Rule { before, after } => Ok((rules::effects(desk, before, after.as_ref())?, Vec::new())),
+    }
+}

@@ -1,0 +1,151 @@
+//! Requests that change secrets. Each item is decided as the ordinary command that it stands for, once to propose it and once to apply it.
+
+use crate::areas::AreaEvent;
+use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared, Reviewed, Step};
+use crate::areas::exposures::{Access, ExposuresEvent, Fact, VersionId};
+use crate::decide::areas::stores;
+use crate::decide::secrets::check_expectation;
+use crate::decide::{Answer, Desk, decide_first, new_names};
+use crate::event::{Cause, Event};
+use crate::guard::{Difference, DifferenceKind};
+use crate::ids::{EnvironmentName, SecretPath, Stamp};
+use crate::limits;
+use crate::policy::Capability;
+use crate::policy::vault_settings::is_setting;
+use crate::rejection::Rejection;
+use crate::sealed::Sealed;
+use crate::state::State;
+use std::collections::BTreeSet;
+
+/// Refuses what could not be applied, so that nobody reviews it in vain.
+pub(super) fn reviewed(
+    desk: &Desk<'_>,
+    environment: &EnvironmentName,
+    items: &[ChangeItem],
+    prepared: &[Prepared],
+) -> Result<(Change, Vec<Event>), Rejection> {
+    check_shape(environment, items, prepared)?;
+    permit(desk, environment, items)?;
+    let secrets = &desk.state.environment(environment)?.secrets;
+    for (item, prepared) in items.iter().zip(prepared) {
+        check_expectation(&item.path, secrets.get(&item.path), prepared.expect)?;
+    }
+    check_fresh(desk.state, environment, items)?;
+    let (mut events, _) = decide_items(desk, environment, items, prepared)?;
+    stores::check_effects(desk, &events)?;
+    new_names::check(desk.state, &events)?;
+    events.retain(|event| event.disclosed().is_some());
+    let mut items = items.to_vec();
+    for item in &mut items {
+        let Some(difference) = item.difference.as_mut().filter(|diff| diff.kind != DifferenceKind::New) else { continue };
+        // A comparison tells something about the current value. It is a read, and without that permission it would let a writer guess.
+        match desk.gate().admit(environment, &item.path) {
+            Ok(admitted) => events.push(admitted.record(admitted.secret.newest)),
+            Err(_) => *difference = Difference { kind: DifferenceKind::Changed, ..Difference::default() },
+        }
+    }
+    let (change, most) = (Change::Secrets { environment: environment.clone(), items }, limits::CHANGE_DESCRIPTION_BYTES_MAX);
+    if change.size_hint() > most {
+        return Err(Rejection::Limit(format!("a request can have at most {most} bytes of metadata and field names: split it")));
+    }
+    Ok((change, events))
+}
+
+pub(super) fn effects(
+    desk: &Desk<'_>,
+    environment: &EnvironmentName,
+    request: &ChangeRequest,
+    prepared: &[Prepared],
+) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
+    let items = request.change.items();
+    if prepared.len() != items.len() {
+        // The node was behind and did not know that the request is ready. This makes it prepare the command again.
+        return Err(Rejection::RulesMoved { path: request.name(), rules: desk.state.revision });
+    }
+    // What is written is the stored value. The node contributes only its check against the current value rules.
+    let mut prepared = prepared.to_vec();
+    for (item, stored) in desk.state.areas.changes.values(request.id) {
+        let slot = &mut prepared[item as usize].sealed;
+        let checked = slot.take().filter(|sent| sent.seal.value_id == stored.seal.value_id).and_then(|sent| sent.checked);
+        *slot = Some(Sealed { checked, ..stored.clone() });
+    }
+    let (mut events, versions) = decide_items(desk, environment, items, &prepared)?;
+    // The records name the caller, but it is the requester who knows the values.
+    let entered = |event: &Event| {
+        let Event::SecretVersionAdded { secret, version, cause: Cause::Put | Cause::Patch, .. } = event else { return None };
+        Some(Fact::Known(VersionId { secret: *secret, number: *version }, request.requested_by.clone(), Access::Entered))
+    };
+    let facts: Vec<_> = events.iter().filter_map(entered).collect();
+    if request.requested_by != desk.token.principal && !facts.is_empty() {
+        events.push(Event::Area(AreaEvent::Exposures(ExposuresEvent::Noted { facts, archived: None })));
+    }
+    Ok((events, versions))
+}
+
+/// The main permissions of each item. The commands themselves check the rest.
+pub(super) fn permit(desk: &Desk<'_>, environment: &EnvironmentName, items: &[ChangeItem]) -> Result<(), Rejection> {
+    let on = |capability, path: &SecretPath| desk.permit(capability, environment, path.clone()).map(drop);
+    let write = |path: &SecretPath| desk.permit_write(environment, path.clone()).map(drop);
+    items.iter().try_for_each(|ChangeItem { path, step, .. }| match step {
+        Step::Put(_) => write(path),
+        Step::Patch | Step::Rollback { .. } => on(Capability::Update, path),
+        Step::Copy { from } => on(Capability::Read, from).and(write(path)),
+        Step::Delete(_) | Step::Undelete(_) => on(Capability::Delete, path),
+        Step::Destroy(_) => on(Capability::Destroy, path),
+        Step::Metadata(_) => on(Capability::Metadata, path),
+        Step::Move { to } => on(Capability::Delete, path).and(on(Capability::Read, path)).and(on(Capability::Create, to)),
+    })
+}
+
+pub(super) fn check_fresh(state: &State, environment: &EnvironmentName, items: &[ChangeItem]) -> Result<(), Rejection> {
+    let secrets = &state.environment(environment)?.secrets;
+    let others = items.iter().filter_map(|item| Some((item.step.other_path()?, item.other_reviewed)));
+    for (path, reviewed) in items.iter().map(|item| (&item.path, item.reviewed)).chain(others) {
+        if secrets.get(path).map(|secret| Reviewed::of(secret)) != reviewed {
+            let expected = "as it was reviewed: propose the change again".into();
+            return Err(Rejection::Conflict { path: format!("{environment}:{path}"), found: "changed".into(), expected });
+        }
+    }
+    Ok(())
+}
+
+/// Each item is decided on the result of those before it.
+fn decide_items(
+    desk: &Desk<'_>,
+    environment: &EnvironmentName,
+    items: &[ChangeItem],
+    prepared: &[Prepared],
+) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
+    let (mut state, mut context) = (desk.state.clone(), desk.context.clone());
+    let (mut events, mut versions) = (Vec::new(), Vec::new());
+    for (item, prepared) in items.iter().zip(prepared) {
+        let command = item.command(environment, prepared);
+        let command = command.ok_or_else(|| Rejection::invalid(format!("the value of {} is missing", item.path)))?;
+        let (decided, answer) = decide_first(&Desk { state: &state, context: &context, token: desk.token }, command)?;
+        state = state.after_events(&decided, context.stamp, &desk.token.principal)?;
+        context.stamp = Stamp(context.stamp.0 + decided.len() as u64);
+        events.extend(decided);
+        versions.push(if let Answer::Written { version, .. } = answer { version } else { 0 });
+    }
+    Ok((events, versions))
+}
+
+fn check_shape(environment: &EnvironmentName, items: &[ChangeItem], prepared: &[Prepared]) -> Result<(), Rejection> {
+    if items.is_empty() || items.len() > limits::TRANSACTION_ITEMS_MAX || items.len() != prepared.len() {
+        return Err(Rejection::invalid(format!("a request must change 1 to {} secrets", limits::TRANSACTION_ITEMS_MAX)));
+    }
+    let bytes: usize = prepared.iter().filter_map(|prepared| prepared.sealed.as_ref()).map(Sealed::payload_bytes).sum();
+    if bytes > limits::TRANSACTION_BYTES_MAX {
+        return Err(Rejection::Limit(format!("a request can contain at most {} bytes of values", limits::TRANSACTION_BYTES_MAX)));
+    }
+    let mut seen = BTreeSet::new();
+    for path in items.iter().flat_map(ChangeItem::changed_paths) {
+        if !seen.insert(path) {
+            return Err(Rejection::invalid(format!("{path} appears twice in the request")));
+        }
+        if is_setting(environment, path) {
+            return Err(Rejection::invalid(format!("{path} is a setting of the Vault API, which rules do not protect")));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,98 @@
+//! What a caller is shown of rules and requests. The actions come from the checks that decide them, so the two cannot drift apart.
+
+use super::{kinds, requests, rules};
+use crate::areas::changes::{ChangeRequest, ChangeRule};
+use crate::decide::two_people::logins;
+use crate::decide::{Approvals, Context, Desk};
+use crate::ids::{PrincipalName, Stamp};
+use crate::policy::{Asking, Capability};
+use crate::rejection::Rejection;
+use crate::state::State;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+impl State {
+    /// Whether the caller may see a request.
+    #[must_use]
+    pub fn may_see_change(&self, asking: &Asking<'_>, request: &ChangeRequest) -> bool {
+        self.as_caller(asking, |desk| requests::visible(desk, request.id).is_ok())
+    }
+
+    /// Each action on an open request, with the refusal that the caller would get.
+    #[must_use]
+    pub fn change_actions(&self, asking: &Asking<'_>, request: &ChangeRequest) -> Vec<(&'static str, Option<Rejection>)> {
+        if !request.is_open(asking.now) {
+            return Vec::new();
+        }
+        self.as_caller(asking, |desk| {
+            let mut actions = vec![
+                ("approve", requests::approve(desk, request).err()),
+                ("reject", requests::reject(desk, request, "").err()),
+                ("cancel", requests::cancel(desk, request).err()),
+                ("apply", requests::check_applicable(desk, request).err()),
+            ];
+            if self.restricting_grant(&desk.token.accessor).is_some() {
+                for (action, refusal) in &mut actions {
+                    *refusal = Some(requests::denied(desk, request, action, "use your own login, not a break-glass grant"));
+                }
+            }
+            actions
+        })
+    }
+
+    /// Whether the caller may apply a request now.
+    #[must_use]
+    pub fn may_apply_change(&self, asking: &Asking<'_>, request: &ChangeRequest) -> bool {
+        request.is_open(asking.now) && self.as_caller(asking, |desk| requests::check_applicable(desk, request).is_ok())
+    }
+
+    /// The state of a request, in a word.
+    #[must_use]
+    pub fn change_status(&self, request: &ChangeRequest, now: Stamp) -> &'static str {
+        match request.closed_as(now) {
+            Some(word) => word,
+            None if kinds::check_fresh(self, &request.change).is_err() => "stale",
+            None if self.change_approvals(request, now).counting.len() < self.change_approvals_needed(request) as usize => "open",
+            None => "approved",
+        }
+    }
+
+    /// Who approved a request, and whether that is still valid.
+    #[must_use]
+    pub fn change_approvals<'a>(&self, request: &'a ChangeRequest, now: Stamp) -> Approvals<'a> {
+        self.count_people(&request.requested_by, &request.approved_by, now, |who| kinds::could_approve(self, request, who, now))
+    }
+
+    /// The approvals that a request needs under the current rules.
+    #[must_use]
+    pub fn change_approvals_needed(&self, request: &ChangeRequest) -> u32 {
+        kinds::needed(self, &request.change)
+    }
+
+    /// Whether the caller works in the folder of a rule, or oversees it.
+    #[must_use]
+    pub fn may_see_change_rule(&self, asking: &Asking<'_>, rule: &ChangeRule) -> bool {
+        use Capability::{Approve, Audit, Create, Delete, Destroy, Governance, List, Metadata, Promote, Update};
+        let may = |capability| self.judge_under(asking, capability, &rule.environment, &rule.folder).is_allowed();
+        [List, Create, Update, Delete, Destroy, Metadata, Promote, Approve, Governance].into_iter().any(may)
+            || self.judge(asking, Audit, None, "").is_allowed()
+    }
+
+    /// Whether enough users, machines and token holders other than root could approve changes in the whole folder.
+    #[must_use]
+    pub fn has_enough_approvers(&self, rule: &ChangeRule, now: Stamp) -> bool {
+        let (environment, path) = (Some(&rule.environment), rules::any_path(rule));
+        let by_login = logins(&self.identity)
+            .filter(|(name, grants)| self.login_could((name, *grants), Capability::Approve, environment, &path));
+        let valid = self.tokens().filter(|token| self.is_good_at(token, now) && !self.gives_root(token));
+        let by_token = valid.filter(|token| self.token_could(token, Capability::Approve, environment, &path));
+        let names: BTreeSet<PrincipalName> =
+            by_login.map(|(name, _)| name).chain(by_token.map(|token| token.principal.clone())).collect();
+        names.len() >= rule.approvals as usize
+    }
+
+    fn as_caller<T>(&self, asking: &Asking<'_>, check: impl FnOnce(&Desk<'_>) -> T) -> T {
+        let context = Context { address: asking.address, clock: asking.clock, ..Context::at(asking.now) };
+        check(&Desk { state: self, context: &context, token: &Arc::new(asking.token.clone()) })
+    }
+}

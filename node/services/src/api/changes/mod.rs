@@ -1,0 +1,158 @@
+//! The gRPC service `Changes`. Values are encrypted and compared on the node that takes the call, and never returned.
+
+mod items;
+mod proposal;
+mod show;
+
+use crate::api::convert;
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, TRIES, served};
+use node_core::status::Refused;
+use node_domain::areas::AreaCommand;
+use node_domain::areas::changes::ChangesCommand;
+use node_domain::operation::Operation;
+use node_domain::{Answer, Command, Rejection};
+use proto::v1;
+use std::sync::Arc;
+
+pub(crate) struct ChangesService(pub(crate) Arc<ServiceContext>);
+
+served! {
+    changes_server::Changes for ChangesService {
+        set_rule(v1::SetChangeRuleRequest) -> v1::SetChangeRuleResponse;
+        list_rules(v1::ListChangeRulesRequest) -> v1::ListChangeRulesResponse;
+        propose(v1::ProposeChangeRequest) -> v1::ChangeRequest;
+        get(v1::ChangeRequestId) -> v1::ChangeRequest;
+        list(v1::ListChangesRequest) -> v1::ListChangesResponse;
+        approve(v1::ChangeRequestId) -> v1::ChangeRequest;
+        reject(v1::RejectChangeRequest) -> v1::ChangeRequest;
+        cancel(v1::ChangeRequestId) -> v1::ChangeRequest;
+        apply(v1::ChangeRequestId) -> v1::ChangeRequest;
+    }
+}
+
+impl ChangesService {
+    async fn set_rule(&self, call: Call<v1::SetChangeRuleRequest>) -> Reply<v1::SetChangeRuleResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::ChangeRuleSet);
+        let asked = proposal::rule(&message.environment, &message.folder, message.approvals, &message.exceptions);
+        let done = self.0.submit(&caller, &message, asked.clone().map(|rule| command(ChangesCommand::SetRule(rule)))).await?;
+        let (state, asked) = (&done.view.state, asked?);
+        let rule = state.areas().changes.rule(&asked.environment, &asked.folder).unwrap_or(&asked);
+        let warnings = show::rule_warnings(state, &asked, rule);
+        Ok(v1::SetChangeRuleResponse { rule: Some(show::rule(rule)), warnings, index: done.index })
+    }
+
+    async fn list_rules(&self, call: Call<v1::ListChangeRulesRequest>) -> Reply<v1::ListChangeRulesResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ChangeRuleList);
+        let environment = convert::optional(&message.environment, convert::environment);
+        let list = environment.map(|environment| command(ChangesCommand::ListRules { environment }));
+        let done = self.0.submit(&caller, &message, list).await?;
+        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
+        let rules = state.areas().changes.rules();
+        let wanted = rules.filter(|rule| message.environment.is_empty() || rule.environment.as_str() == message.environment);
+        let rules = wanted.filter(|rule| state.may_see_change_rule(&asking, rule)).map(show::rule).collect();
+        Ok(v1::ListChangeRulesResponse { rules, index: done.index })
+    }
+
+    async fn propose(&self, call: Call<v1::ProposeChangeRequest>) -> Reply<v1::ChangeRequest> {
+        let (caller, message) = self.0.receive_change(call, Operation::ChangePropose);
+        let mut tries = TRIES;
+        let done = loop {
+            tries -= 1;
+            let parsed = proposal::parse(&self.0, &caller, &message).await;
+            match self.0.decided(&caller, &message, parsed.map(command)).await? {
+                // This node was behind, and compared other versions or rules than the leader has.
+                Err(Rejection::Conflict { .. } | Rejection::RulesMoved { .. }) if tries > 0 => {}
+                decided => break decided?,
+            }
+        };
+        let Answer::Written { version: id, .. } = done.answer else {
+            return Err(Refused::failed_precondition("this request id was used for another request"));
+        };
+        answer(&caller, &done, id)
+    }
+
+    async fn get(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
+        let (caller, message) = self.0.receive(call, Operation::ChangeRead);
+        let read = command(ChangesCommand::Read { id: message.id });
+        answer(&caller, &self.0.submit(&caller, &message, Ok(read)).await?, message.id)
+    }
+
+    async fn list(&self, call: Call<v1::ListChangesRequest>) -> Reply<v1::ListChangesResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ChangeRead);
+        let done = self.0.submit(&caller, &message, Ok(command(ChangesCommand::List))).await?;
+        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
+        let wanted = state.areas().changes.requests().filter(|request| !message.open_only || request.is_open(asking.now));
+        let visible = wanted.filter(|request| state.may_see_change(&asking, request));
+        let requests = visible.map(|request| show::request(state, Some(&asking), request, done.index)).collect();
+        Ok(v1::ListChangesResponse { requests, index: done.index })
+    }
+
+    async fn approve(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
+        let (caller, message) = self.0.receive_change(call, Operation::ChangeApprove);
+        let approve = command(ChangesCommand::Approve { id: message.id });
+        answer(&caller, &self.0.submit(&caller, &message, Ok(approve)).await?, message.id)
+    }
+
+    async fn reject(&self, call: Call<v1::RejectChangeRequest>) -> Reply<v1::ChangeRequest> {
+        let (caller, message) = self.0.receive_change(call, Operation::ChangeReject);
+        let reject = command(ChangesCommand::Reject { id: message.id, reason: message.reason.clone() });
+        answer(&caller, &self.0.submit(&caller, &message, Ok(reject)).await?, message.id)
+    }
+
+    async fn cancel(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
+        let (caller, message) = self.0.receive_change(call, Operation::ChangeCancel);
+        let cancel = command(ChangesCommand::Cancel { id: message.id });
+        answer(&caller, &self.0.submit(&caller, &message, Ok(cancel)).await?, message.id)
+    }
+
+    async fn apply(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
+        let (caller, message) = self.0.receive_change(call, Operation::ChangeApply);
+        let parse = || items::apply_command(&self.0, &caller, message.id);
+        let done = self.0.submit_checked(&caller, &message, parse).await?;
+        answer(&caller, &done, message.id)
+    }
+}
+
+fn command(command: ChangesCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::Changes(command)))
+}
+
+fn answer(caller: &Caller, done: &Done, id: u64) -> Reply<v1::ChangeRequest> {
+    let state = &done.view.state;
+    let request = state.areas().changes.request(id).ok_or_else(|| Rejection::not_found("change request", id))?;
+    // The call has succeeded, even if its token has been revoked since.
+    let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
+    Ok(show::request(state, asking.as_ref(), request, done.index))
+}
+
+impl Asked for v1::SetChangeRuleRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        &self.folder
+    }
+}
+
+impl Asked for v1::ListChangeRulesRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+}
+
+impl Asked for v1::ProposeChangeRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        self.items.first().map_or("", |item| &item.path)
+    }
+
+    fn weight(&self) -> usize {
+        self.items.len().max(1)
+    }
+}
+
+convert::asked_of_system! { v1::ChangeRequestId, v1::RejectChangeRequest, v1::ListChangesRequest }

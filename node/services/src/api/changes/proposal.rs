@@ -1,0 +1,43 @@
+//! Parses a proposal.
+
+use super::items;
+use crate::api::convert;
+use crate::request::{Caller, ServiceContext};
+use node_domain::Rejection;
+use node_domain::areas::changes::{Change, ChangeRule, ChangesCommand, Exception};
+use node_domain::folder::Folder;
+use proto::v1;
+
+pub(super) async fn parse(
+    services: &ServiceContext,
+    caller: &Caller,
+    message: &v1::ProposeChangeRequest,
+) -> Result<ChangesCommand, Rejection> {
+    services.check_known(caller).await?;
+    let kinds = [!message.items.is_empty(), message.rule.is_some()];
+    if kinds.into_iter().filter(|is_set| *is_set).count() != 1 {
+        return Err(Rejection::invalid("a request must contain exactly one kind of change, such as items or a rule"));
+    }
+    let (change, prepared) = match &message.rule {
+        Some(proposed) => (rule_change(&message.environment, proposed)?, Vec::new()),
+        None => items::parse(services, caller, message).await?,
+    };
+    Ok(ChangesCommand::Propose { change, reason: message.reason.clone(), prepared })
+}
+
+pub(super) fn rule(environment: &str, folder: &str, approvals: u32, exceptions: &[String]) -> Result<ChangeRule, Rejection> {
+    Ok(ChangeRule {
+        environment: convert::environment(environment)?,
+        folder: Folder::parse(folder)?.into(),
+        approvals,
+        exceptions: exceptions.iter().map(|text| Exception::parse(text)).collect::<Result<_, _>>()?,
+    })
+}
+
+fn rule_change(environment: &str, proposed: &v1::ProposedRule) -> Result<Change, Rejection> {
+    if proposed.remove && (proposed.approvals > 0 || !proposed.exceptions.is_empty()) {
+        return Err(Rejection::invalid("to remove a rule, omit its approvals and exceptions"));
+    }
+    let named = rule(environment, &proposed.folder, proposed.approvals, &proposed.exceptions)?;
+    Ok(Change::Rule { after: (!proposed.remove).then(|| named.clone()), before: named })
+}
