@@ -8,6 +8,7 @@ pub(crate) mod audit;
 pub(crate) mod break_glass;
 mod bulk;
 pub(crate) mod cert_role;
+pub(crate) mod change;
 pub(crate) mod cluster;
 pub(crate) mod connection;
 pub(crate) mod creds;
@@ -208,13 +209,16 @@ commands! {
     /// Copy values from one environment to another, with approvals.
     #[command(subcommand)]
     Promote(promote::Command),
+    /// Protect folders, and review the requests that --propose creates.
+    #[command(subcommand)]
+    Change(change::Command),
     /// Give CI jobs their secrets for one run.
     #[command(subcommand)]
     Pipeline(pipeline::Command),
     /// Request, approve and review emergency access.
     #[command(subcommand, alias = "breakglass")]
     BreakGlass(break_glass::Command),
-    /// List what waits for approval or review: break-glass, promotions and emergency rotations.
+    /// List what waits for approval or review: changes, break-glass, promotions and emergency rotations.
     Approvals(approvals::Approvals),
     /// Manage value rules: constraints on secret values.
     #[command(subcommand)]
@@ -318,6 +322,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Detect(command) => command.run(session).await,
         Command::Protect(command) => command.run(session).await,
         Command::Promote(command) => command.run(session).await,
+        Command::Change(command) => command.run(session).await,
         Command::Pipeline(command) => command.run(session).await,
         Command::BreakGlass(command) => command.run(session).await,
         Command::Approvals(command) => command.run(session).await,

@@ -11,7 +11,7 @@ const CONNECTION: &str = "Connection";
 
 /// Each task with its commands. The command reference has one page for each.
 pub(crate) const GROUPS: [(&str, &str); 8] = [
-    ("Read and write secrets", "get put ls rm edit diff copy secret env import export watch promote wrap unwrap"),
+    ("Read and write secrets", "get put ls rm edit diff copy secret env import export watch promote change wrap unwrap"),
     ("Give secrets to programs", "init run template agent session pipeline"),
     (
         "Log in and control access",

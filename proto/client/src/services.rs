@@ -3,6 +3,7 @@
 mod access_inventory;
 mod audit_streams;
 mod break_glass;
+mod changes;
 mod edits;
 mod entities;
 mod exposures;
@@ -25,6 +26,7 @@ mod transit;
 pub use access_inventory::AccessInventory;
 pub use audit_streams::{AuditRetention, AuditStreams, SnapshotNames};
 pub use break_glass::{Approvals, BreakGlass};
+pub use changes::Changes;
 pub use edits::Edits;
 pub use entities::{Entities, Groups};
 pub use exposures::Exposures;

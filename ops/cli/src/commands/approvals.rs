@@ -1,4 +1,4 @@
-//! `holdfast approvals`.
+//! `holdfast approvals`, and what the commands of all requests print alike.
 
 use clap::Args;
 use proto_client::v1;
@@ -40,6 +40,18 @@ impl Approvals {
             })
         })
     }
+}
+
+/// `1 of 2 (ana)`.
+pub(super) fn progress(names: &people::Names, approved_by: &[String], needed: u32) -> String {
+    let by = if approved_by.is_empty() { String::new() } else { format!(" ({})", people::list(names, approved_by)) };
+    format!("{} of {needed}{by}", approved_by.len())
+}
+
+/// `+port -host ~password`.
+pub(super) fn changed_fields(added: &[String], removed: &[String], changed: &[String]) -> String {
+    let marked = |mark: char, names: &[String]| names.iter().map(|name| format!("{mark}{name}")).collect::<Vec<_>>();
+    [marked('+', added), marked('-', removed), marked('~', changed)].concat().join(" ")
 }
 
 fn row(item: &v1::ApprovalItem, names: &people::Names) -> [String; 7] {

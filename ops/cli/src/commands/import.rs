@@ -14,8 +14,14 @@ use serde_json::{Value, json};
 
 use self::survey::{Outlook, There};
 use crate::{
-    commands::{archive::Archive, folder_of, location::Location, secret::partial},
-    exit::{Doing, Exit, Failure},
+    commands::{
+        archive::Archive,
+        change::{Proposal, put_item},
+        folder_of,
+        location::Location,
+        secret::partial,
+    },
+    exit::{Cause, Doing, Exit, Failure},
     input,
     secret_path::relative,
     settings::{PROJECT_FILE, ProjectFile, Session},
@@ -93,7 +99,7 @@ struct Import {
     file: String,
     /// Import a file of `export --all` into the environments that it names, with its policies and roles. If it is interrupted,
     /// run it again. --dry-run then does not check write permissions.
-    #[arg(long, conflicts_with_all = ["format", "prefix", "atomic"])]
+    #[arg(long, conflicts_with_all = ["format", "prefix", "atomic", "propose", "reason"])]
     all: bool,
     /// Format of the file (default: from its extension).
     #[arg(long, value_enum)]
@@ -114,6 +120,13 @@ struct Import {
     /// Import all or nothing, in one transaction of at most 128 secrets.
     #[arg(long, conflicts_with_all = ["skip_existing", "dry_run"])]
     atomic: bool,
+    // Not a flattened `Proposal`: clap never finds an optional group of arguments that contains another one.
+    /// Request approval instead.
+    #[arg(long)]
+    propose: bool,
+    /// Why, for the approvers.
+    #[arg(long, value_name = "TEXT", requires = "propose")]
+    reason: Option<String>,
 }
 
 type Entry = (String, Plain);
@@ -146,8 +159,8 @@ impl Import {
         }
         let mut fates = Vec::new();
         let mut changed = entries;
-        if self.overwrite {
-            let there = survey::there(session, &client, &environment, &prefix, &changed, true).await?;
+        if self.overwrite || (self.propose && self.skip_existing) {
+            let there = survey::there(session, &client, &environment, &prefix, &changed, self.overwrite).await?;
             let emptied = changed.iter().zip(&there).filter(|((_, plain), there)| plain.is_empty() && there.is_other());
             warn_of_empty(session, &emptied.map(|((path, _), _)| path.as_str()).collect::<Vec<_>>());
             let mut there = there.into_iter();
@@ -156,11 +169,21 @@ impl Import {
                     fates.push((path.clone(), Fate::Unchanged(version)));
                     false
                 }
+                Some(There::Something(_)) if self.skip_existing => {
+                    fates.push((path.clone(), Fate::Skipped));
+                    false
+                }
                 _ => true,
             });
         }
         if changed.is_empty() {
             return self.report(session, &environment, fates);
+        }
+        if self.propose {
+            let items = changed.iter().map(|(path, plain)| put_item(path, self.expect(), plain, None)).collect();
+            let proposal = Proposal { propose: true, reason: self.reason };
+            let outcome = proposal.submit_items(session, &client, &environment, items).await;
+            return outcome.map_err(|failure| failure.next_for(&Cause::SecretVersion, WAY_ON));
         }
         fates.extend(match self.atomic {
             true => self.transact(session, &client, &environment, changed).await?,
@@ -268,6 +291,7 @@ impl Import {
     fn fate(&self, answer: Result<v1::PutResponse, Failure>) -> Fate {
         match answer {
             Ok(answer) => Fate::Written(answer.version),
+            Err(failure) if *failure.cause() == Cause::ApprovalRequired => Fate::Failed(failure),
             Err(failure) if failure.exit == Exit::Conflict && self.skip_existing && !failure.cause().affects_every_item() => {
                 Fate::Skipped
             }

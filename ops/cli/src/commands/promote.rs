@@ -7,7 +7,10 @@ use proto_client::{Client, ClientError, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::{folder, within},
+    commands::{
+        approvals::{changed_fields, progress},
+        folder, within,
+    },
     exit::{Cause, Doing, Failure},
     numbers,
     output::{people, table, time},
@@ -154,12 +157,7 @@ async fn list(session: &Session, client: &Client, open_only: bool) -> Result<(),
 }
 
 fn approvals(plan: &v1::Promotion) -> String {
-    let by = if plan.approved_by.is_empty() {
-        String::new()
-    } else {
-        format!(" ({})", people::list(&plan.display_names, &plan.approved_by))
-    };
-    format!("{} of {}{by}", plan.approved_by.len(), plan.approvals_needed)
+    progress(&plan.display_names, &plan.approved_by, plan.approvals_needed)
 }
 
 fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
@@ -182,16 +180,10 @@ fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
         let to = format!("{} {}", item.to, version(standing));
         let bytes =
             if item.to_version == 0 { item.from_bytes.to_string() } else { format!("{} → {}", item.to_bytes, item.from_bytes) };
-        [item.kind.clone(), from, to, bytes, fields(item), time::local(item.from_created_at_ms)]
+        let fields = changed_fields(&item.fields_added, &item.fields_removed, &item.fields_changed);
+        [item.kind.clone(), from, to, bytes, fields, time::local(item.from_created_at_ms)]
     };
     table::rows(out, &["CHANGE", "FROM", "TO", "BYTES", "FIELDS", "CREATED"], plan.items.iter().map(row))
-}
-
-/// `+port -host ~password`.
-fn fields(item: &v1::PromotionDifference) -> String {
-    let marked = |mark: char, names: &[String]| names.iter().map(|name| format!("{mark}{name}")).collect::<Vec<_>>();
-    let all = [marked('+', &item.fields_added), marked('-', &item.fields_removed), marked('~', &item.fields_changed)];
-    all.concat().join(" ")
 }
 
 fn document(plan: &v1::Promotion) -> Value {

@@ -24,6 +24,8 @@ pub(crate) enum Cause {
     SamePerson(String),
     /// This promotion has too few approvals.
     Unapproved(String),
+    /// The change is in a protected folder, or weakens its rule.
+    ApprovalRequired,
     /// A secret is not at the expected version.
     SecretVersion,
     PulledSecret,
@@ -43,13 +45,14 @@ pub(crate) enum Cause {
 pub(crate) const LIST_ENVIRONMENTS: &str = "run `holdfast env list` to see what exists";
 
 /// Kinds of objects as the server names them, each with the command that lists them. For others, the server's hint applies.
-pub(crate) const LISTS: [(&str, &str); 26] = [
+pub(crate) const LISTS: [(&str, &str); 27] = [
     ("secret", "ls"),
     ("environment", "env list"),
     ("token", "token list"),
     ("entity", "entity list"),
     ("group", "group list"),
     ("certificate-role", "cert-role list"),
+    ("change-request", "change list"),
     ("promotion", "promote list"),
     ("break-glass-request", "break-glass list"),
     ("break-glass-profile", "break-glass profile list"),
@@ -95,6 +98,7 @@ impl Cause {
             "restricted" => Cause::Restricted,
             "same-person" => Cause::SamePerson(name.to_owned()),
             "unapproved" => Cause::Unapproved(name.to_owned()),
+            "approval-required" => Cause::ApprovalRequired,
             "secret-version" => Cause::SecretVersion,
             "pulled-secret" => Cause::PulledSecret,
             "pulled-folder" => Cause::PulledFolder,
@@ -114,7 +118,8 @@ impl Cause {
 
     /// Whether no other flag or argument gets around it, so that a command's own advice would mislead.
     pub(crate) fn overrides_command(&self) -> bool {
-        self.affects_every_item() || matches!(self, Cause::MissingPerson | Cause::PulledSecret | Cause::PulledFolder)
+        self.affects_every_item()
+            || matches!(self, Cause::MissingPerson | Cause::PulledSecret | Cause::PulledFolder | Cause::ApprovalRequired)
     }
 
     /// Whether the other items of a batch fail in the same way.
@@ -147,6 +152,7 @@ impl Cause {
                 "ask another person to run `holdfast promote approve {id}`. If the target needs no review, an administrator can run \
                  `holdfast env update NAME --approvals 0`"
             ),
+            Cause::ApprovalRequired => "`holdfast change rule list` shows the protected folders and their exceptions".into(),
             Cause::SecretVersion => "`holdfast secret history PATH` shows its versions, and who wrote them".into(),
             Cause::PulledSecret => "change the secret in its store; `holdfast route list` shows which folders are pulled".into(),
             Cause::PulledFolder => "create the secret in the store, or choose a path outside the route's folder".into(),

@@ -43,7 +43,7 @@ service! {
 }
 
 service! {
-    /// One inbox for break-glass requests and reviews, promotions and emergency rotations.
+    /// One inbox for change requests, break-glass requests and reviews, promotions and emergency rotations.
     Approvals as ApprovalsClient, raw approvals;
     calls {
         /// Lists what waits for approval or review, the oldest first.

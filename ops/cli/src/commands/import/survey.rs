@@ -174,7 +174,18 @@ mod tests {
 
     fn import(overwrite: bool, skip_existing: bool) -> Import {
         let (file, prefix) = (String::new(), None);
-        Import { file, all: false, format: None, prefix, dry_run: true, overwrite, skip_existing, atomic: false }
+        Import {
+            file,
+            all: false,
+            format: None,
+            prefix,
+            dry_run: true,
+            overwrite,
+            skip_existing,
+            atomic: false,
+            propose: false,
+            reason: None,
+        }
     }
 
     #[test]

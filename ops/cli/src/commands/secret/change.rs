@@ -1,11 +1,14 @@
 //! `holdfast secret rollback`.
 
 use clap::Args;
-use proto_client::v1;
+use proto_client::v1::{self, proposed_item::Change};
 
 use super::{Expect, wrote};
 use crate::{
-    commands::located,
+    commands::{
+        change::{Proposal, item},
+        located,
+    },
     exit::{Doing, Failure},
     numbers,
     settings::Session,
@@ -25,18 +28,21 @@ pub(crate) struct Rollback {
     /// Write only if this is the newest version (check-and-set).
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     if_version: Option<u64>,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 impl Rollback {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, path) = located(session, &client, &self.path).await?;
-        let request = v1::RollbackRequest {
-            environment: environment.clone(),
-            path: path.clone(),
-            to_version: self.version,
-            expect: Expect { if_absent: false, if_version: self.if_version }.message(),
-        };
+        let expect = Expect { if_absent: false, if_version: self.if_version }.message();
+        if self.proposal.propose {
+            let item = item(&path, expect, Change::RollbackTo(self.version));
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
+        let request =
+            v1::RollbackRequest { environment: environment.clone(), path: path.clone(), to_version: self.version, expect };
         let answer = client.secrets().rollback(request).await;
         let answer = answer.doing(|| format!("roll {path} back to v{}", self.version))?;
         wrote(session, &path, &environment, &answer)

@@ -9,7 +9,7 @@ use proto_client::{Client, v1};
 use self::plan::{Plan, Verb};
 use super::wrote;
 use crate::{
-    commands::{expectation, located, location::Location, permissions::may, with_environment},
+    commands::{change::Proposal, expectation, located, location::Location, permissions::may, with_environment},
     exit::{Doing, Exit, Failure},
     numbers,
     secret_path::relative,
@@ -69,6 +69,8 @@ struct Paths {
     /// Show what would be done, and change nothing.
     #[arg(long)]
     dry_run: bool,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 impl Copy {
@@ -76,18 +78,26 @@ impl Copy {
         let client = session.client().await?;
         let (from, to) = self.paths.resolve(session, &client).await?;
         let is_promotion = from.environment != to.environment;
-        if !(from.is_folder() || is_promotion || self.overwrite || self.skip_existing || self.paths.dry_run) {
+        let proposal = &self.paths.proposal;
+        if is_promotion && proposal.propose {
+            let why = "a copy to another environment is a promotion, which requests its approvals itself";
+            return Err(Failure::usage("cannot use --propose", why, "omit it, or use `holdfast promote plan`"));
+        }
+        if !(from.is_folder() || is_promotion || proposal.propose || self.overwrite || self.skip_existing || self.paths.dry_run) {
             let outcome = one(session, &client, Verb::Copy, (&from, &to), self.if_version).await;
             self.paths.warn_of_environment(session, &client, &from).await;
             return outcome;
         }
         if self.if_version.is_some() {
-            let why = "it applies to one secret within one environment";
+            let why = "it applies to one secret within one environment, without --propose";
             return Err(Failure::usage("cannot use --if-version", why, "use --overwrite"));
         }
         let mut plan = Plan::new(&client, Verb::Copy, from, to).await?;
         plan.resolve_existing(session, &client, self.overwrite, self.skip_existing).await?;
         plan.check_permissions(&client).await?;
+        if proposal.propose && !self.paths.dry_run && !plan.items.is_empty() {
+            return plan.propose(session, &client, proposal).await;
+        }
         if is_promotion && !self.paths.dry_run {
             promotion::apply_or_request(session, &client, &plan).await?;
         } else if !self.paths.dry_run {
@@ -109,7 +119,7 @@ impl Move {
             let next = "copy it with `holdfast copy` or `holdfast promote plan`, then delete the original";
             return Err(Failure::usage("a secret cannot be moved to another environment", why, next));
         }
-        if !from.is_folder() && !self.paths.dry_run {
+        if !from.is_folder() && !self.paths.dry_run && !self.paths.proposal.propose {
             let outcome = one(session, &client, Verb::Move, (&from, &to), None).await;
             self.paths.warn_of_environment(session, &client, &from).await;
             return outcome;
@@ -117,6 +127,9 @@ impl Move {
         let plan = Plan::new(&client, Verb::Move, from, to).await?;
         plan.check_targets_are_free()?;
         plan.check_permissions(&client).await?;
+        if self.paths.proposal.propose && !self.paths.dry_run {
+            return plan.propose(session, &client, &self.paths.proposal).await;
+        }
         if !self.paths.dry_run {
             plan.apply(session, &client).await?;
         }

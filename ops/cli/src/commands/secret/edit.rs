@@ -15,8 +15,12 @@ use tonic::Code;
 
 use self::{draft::Draft, editor::Editor};
 use crate::{
-    commands::{bulk, location::Location},
-    exit::{Doing, Exit, Failure},
+    commands::{
+        bulk,
+        change::{self, Proposal},
+        location::Location,
+    },
+    exit::{Cause, Doing, Exit, Failure},
     input::terminal,
     output::{self, mask::harmless_lines},
     settings::Session,
@@ -39,6 +43,8 @@ After an error you can edit again. An empty file cancels.")]
 pub(crate) struct Edit {
     /// A secret, a folder or an environment (default: the current environment).
     path: Option<String>,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 /// By name: the version that a write expects. Other names must not exist.
@@ -49,11 +55,18 @@ enum Choice {
     Edit,
     Retry,
     Overwrite,
+    Propose,
     Discard,
 }
 
+enum Saved {
+    /// Each path, what was done to it, and its version.
+    Written(Vec<(String, &'static str, u64)>),
+    Proposed,
+}
+
 impl Edit {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self, session: &Session) -> Result<(), Failure> {
         let mut client = session.client().await?;
         let location = match &self.path {
             Some(path) => Location::parse(session, &client, path).await?,
@@ -70,8 +83,11 @@ impl Edit {
                 draft.text = editor.edit(draft.file_name(), &draft.text).await?;
                 edits += 1;
             }
-            let failure = match editor.unless_signalled(save(session, &client, &location, &draft, &versions)).await {
-                Ok(saved) => return report(session, &location, &saved),
+            self.proposal.propose |= choice == Choice::Propose;
+            let saved = editor.unless_signalled(save(session, &client, &location, &draft, &versions, &self.proposal)).await;
+            let failure = match saved {
+                Ok(Saved::Written(written)) => return report(session, &location, &written),
+                Ok(Saved::Proposed) => return Ok(()),
                 Err(failure) => failure,
             };
             let is_attended = io::stdin().is_terminal();
@@ -90,7 +106,8 @@ impl Edit {
             if needs_login {
                 output::to_stderr("Run `holdfast login` in another terminal, then retry.");
             }
-            choice = editor.unless_signalled(ask(&location, &draft, &mut versions, current)).await;
+            let needs_approval = *failure.cause() == Cause::ApprovalRequired;
+            choice = editor.unless_signalled(ask(&location, &draft, &mut versions, current, needs_approval)).await;
             if needs_login && let Ok((_, token)) = session.kept_login() {
                 client = client.with_token(&token)?;
             }
@@ -134,14 +151,15 @@ async fn load(session: &Session, client: &Client, location: &Location) -> Result
     Ok((versions, values))
 }
 
-/// Writes the changes in one transaction. Returns each path, what was done to it, and its version.
+/// Writes the changes in one transaction, or proposes them in one request.
 async fn save(
     session: &Session,
     client: &Client,
     location: &Location,
     draft: &Draft,
     versions: &Versions,
-) -> Result<Vec<(String, &'static str, u64)>, Failure> {
+    proposal: &Proposal,
+) -> Result<Saved, Failure> {
     use v1::{expectation::Kind, transact_item::Change};
     let (mut items, mut actions) = (Vec::new(), Vec::new());
     for (name, value) in draft.changes()? {
@@ -162,26 +180,54 @@ async fn save(
         actions.push((location.join(&name), action));
     }
     if items.is_empty() {
-        return Ok(Vec::new());
+        return Ok(Saved::Written(Vec::new()));
+    }
+    if proposal.propose {
+        let items = items.into_iter().map(proposed).collect();
+        return proposal.submit_items(session, client, &location.environment, items).await.map(|()| Saved::Proposed);
     }
     let request = v1::TransactRequest { environment: location.environment.clone(), items };
     let answer = client.secrets().transact(request).await.doing(|| format!("save {location}"))?;
     answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-    Ok(actions.into_iter().zip(answer.versions).map(|((path, action), version)| (path, action, version)).collect())
+    Ok(Saved::Written(
+        actions.into_iter().zip(answer.versions).map(|((path, action), version)| (path, action, version)).collect(),
+    ))
+}
+
+/// An edit only writes and deletes.
+fn proposed(item: v1::TransactItem) -> v1::ProposedItem {
+    let action = match item.change {
+        Some(v1::transact_item::Change::Put(put)) => v1::proposed_item::Change::Put(put),
+        _ => v1::proposed_item::Change::Delete(v1::ProposedVersions::default()),
+    };
+    change::item(&item.path, item.expect, action)
 }
 
 /// Asks what to do with an edit that was not saved. Overwriting covers only the secrets and versions that the question is about.
-async fn ask(location: &Location, draft: &Draft, versions: &mut Versions, current: Option<Versions>) -> Choice {
+async fn ask(
+    location: &Location,
+    draft: &Draft,
+    versions: &mut Versions,
+    current: Option<Versions>,
+    needs_approval: bool,
+) -> Choice {
     let mut conflicts: Vec<String> = draft.changes().unwrap_or_default().into_keys().collect();
     conflicts.retain(|name| current.as_ref().is_some_and(|current| current.get(name) != versions.get(name)));
     let paths = several(&Vec::from_iter(conflicts.iter().map(|name| location.join(name))));
-    let other = if conflicts.is_empty() { "(r)etry".to_owned() } else { format!("(o)verwrite the other change to {paths}") };
+    let other = if needs_approval {
+        "(p)ropose it".to_owned()
+    } else if conflicts.is_empty() {
+        "(r)etry".to_owned()
+    } else {
+        format!("(o)verwrite the other change to {paths}")
+    };
     loop {
         output::to_stderr(&format!("Your edit is kept. (e)dit again, {other}, or (d)iscard it? [e]"));
         let Ok(Ok(Some(answer))) = tokio::task::spawn_blocking(terminal::read_visible).await else { return Choice::Discard };
         match answer.to_lowercase().as_str() {
             "" | "e" | "edit" => return Choice::Edit,
             "r" | "retry" => return Choice::Retry,
+            "p" | "propose" if needs_approval => return Choice::Propose,
             "d" | "discard" => return Choice::Discard,
             "o" | "overwrite" if !conflicts.is_empty() => break,
             _ => {}

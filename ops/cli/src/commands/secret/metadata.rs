@@ -3,12 +3,15 @@
 use std::io::{self, Write};
 
 use clap::Args;
-use proto_client::v1;
+use proto_client::v1::{self, proposed_item::Change};
 use serde_json::json;
 
 use super::summary_document;
 use crate::{
-    commands::located,
+    commands::{
+        change::{Proposal, item},
+        located,
+    },
     exit::{Doing, Failure},
     output::{table, time},
     settings::Session,
@@ -73,12 +76,19 @@ pub(crate) struct Metadata {
     path: String,
     #[command(flatten)]
     changes: Changes,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 impl Metadata {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, path) = located(session, &client, &self.path).await?;
+        if self.proposal.propose {
+            let nothing = || Failure::usage("there is nothing to propose", "no metadata was given", "add a flag such as --ttl");
+            let item = item(&path, None, Change::Metadata(self.changes.message().ok_or_else(nothing)?));
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
         if let Some(metadata) = self.changes.message() {
             let request = v1::SetMetadataRequest { environment, path: path.clone(), metadata: Some(metadata) };
             let answer = client.secrets().set_metadata(request).await.doing(|| format!("change the metadata of {path}"))?;

@@ -5,7 +5,11 @@ use proto_client::v1;
 
 use super::{Expect, metadata::Changes, wrote};
 use crate::{
-    commands::{audit, located, rotate},
+    commands::{
+        audit,
+        change::{Proposal, put_item},
+        located, rotate,
+    },
     exit::{Cause, Doing, Exit, Failure},
     input,
     output::time,
@@ -29,6 +33,8 @@ pub(crate) struct Create {
     value: Option<String>,
     #[command(flatten)]
     metadata: Changes,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 impl Create {
@@ -48,11 +54,16 @@ impl Create {
         };
         let client = session.client().await?;
         let (environment, path) = located(session, &client, &self.path).await?;
+        let expect = Expect { if_absent: true, if_version: None }.message();
+        if self.proposal.propose {
+            let item = put_item(&path, expect, &plain, self.metadata.message());
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
         let request = v1::PutRequest {
             environment: environment.clone(),
             path: path.clone(),
             value: Some(v1::Value::from(&plain)),
-            expect: Expect { if_absent: true, if_version: None }.message(),
+            expect,
             metadata: self.metadata.message(),
         };
         let answer = client.secrets().put(request).await.doing(|| format!("create {path}")).map_err(|failure| {

@@ -2,10 +2,14 @@
 
 use clap::Args;
 use proto_client::{Client, v1};
+use zeroize::Zeroizing;
 
 use super::{Expect, metadata::Changes, wrote};
 use crate::{
-    commands::located,
+    commands::{
+        change::{Proposal, put_item},
+        expectation, located,
+    },
     exit::{Doing, Failure},
     input::{self, Generate},
     settings::Session,
@@ -22,6 +26,7 @@ Examples:
   holdfast put db/login @login.json --json
   holdfast put api/key --generate 40,alnum --if-absent
   holdfast put api/key - --if-version 3 --tag billing --ttl 30d
+  holdfast put api/key - --propose --reason OPS-7
 
 --type sets when a rotation is due, and never makes a value unreadable. --ttl does: the version cannot be read after it expires.";
 
@@ -53,6 +58,8 @@ pub(crate) struct Put {
     expect: Expect,
     #[command(flatten)]
     metadata: Changes,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 impl Put {
@@ -60,6 +67,14 @@ impl Put {
         let client = session.client().await?;
         let (environment, path) = located(session, &client, &self.path).await?;
         let place = (environment.clone(), path.clone());
+        if self.proposal.propose {
+            let item = if self.patch {
+                self.proposed_patch(session, &client, place).await?
+            } else {
+                put_item(&path, self.expect.message(), &self.value(session)?, self.metadata.message())
+            };
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
         let answer = match self.patch {
             true => self.patch(session, &client, place).await?,
             false => self.put(session, &client, place).await?,
@@ -77,16 +92,20 @@ impl Put {
         wrote(session, &path, &environment, &answer)
     }
 
+    fn value(&self, session: &Session) -> Result<Plain, Failure> {
+        match self.generate {
+            Some(generate) => Ok(generate.value()),
+            None => input::value(&self.sources, self.json, &session.out),
+        }
+    }
+
     async fn put(
         &self,
         session: &Session,
         client: &Client,
         (environment, path): (String, String),
     ) -> Result<v1::PutResponse, Failure> {
-        let plain = match self.generate {
-            Some(generate) => generate.value(),
-            None => input::value(&self.sources, self.json, &session.out)?,
-        };
+        let plain = self.value(session)?;
         let request = v1::PutRequest {
             environment,
             path,
@@ -107,6 +126,31 @@ impl Put {
         client: &Client,
         (environment, path): (String, String),
     ) -> Result<v1::PutResponse, Failure> {
+        let set = Some(self.fields_to_set(session)?);
+        let request = v1::PatchRequest { environment, path, set, remove: self.remove.clone(), expect: self.expect.message() };
+        client.secrets().patch(request).await.doing(|| format!("patch {}", self.path))
+    }
+
+    /// A request stores whole values, so this reads the other fields.
+    async fn proposed_patch(
+        &self,
+        session: &Session,
+        client: &Client,
+        (environment, path): (String, String),
+    ) -> Result<v1::ProposedItem, Failure> {
+        let set = self.fields_to_set(session)?;
+        let current = client.secrets().get(v1::GetRequest { environment, path: path.clone(), version: 0 }).await;
+        let current = current.doing(|| format!("read the fields of {path} that the patch keeps"))?;
+        let Plain::Fields(mut fields) = Plain::from(current.value) else {
+            return Err(Failure::usage(format!("cannot patch {path}"), "it has no fields", "omit --patch to replace the value"));
+        };
+        fields.extend(set.json.into_iter().map(|(name, json)| (name, Zeroizing::new(json))));
+        fields.retain(|name, _| !self.remove.contains(name));
+        let expect = expectation(self.expect.if_version.or(current.version.map(|read| read.version)));
+        Ok(put_item(&path, expect, &Plain::Fields(fields), None))
+    }
+
+    fn fields_to_set(&self, session: &Session) -> Result<v1::Fields, Failure> {
         let only_fields = "a patch takes fields: NAME=-, NAME=@FILE or NAME=?";
         if self.metadata.message().is_some() {
             let next = "`holdfast secret metadata` changes it";
@@ -120,8 +164,6 @@ impl Put {
         let Some(v1::value::Kind::Fields(set)) = kind else {
             return Err(Failure::usage("cannot patch a whole value", only_fields, "without --patch the whole value is replaced"));
         };
-        let request =
-            v1::PatchRequest { environment, path, set: Some(set), remove: self.remove.clone(), expect: self.expect.message() };
-        client.secrets().patch(request).await.doing(|| format!("patch {}", self.path))
+        Ok(set)
     }
 }

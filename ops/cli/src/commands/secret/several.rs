@@ -1,12 +1,19 @@
 //! Deleting several secrets, or a folder, as one operation; and bringing them back.
 
 use futures::{StreamExt, stream};
-use proto_client::{Client, v1};
+use proto_client::{
+    Client,
+    v1::{self, proposed_item::Change},
+};
 use serde_json::json;
 
 use super::{partial, versions::Chosen};
 use crate::{
-    commands::{all_below, confirm, folder, located, secrets},
+    commands::{
+        all_below,
+        change::{Proposal, item},
+        confirm, expectation, folder, located, secrets,
+    },
     exit::{Doing, Exit, Failure},
     output::{self, mask::harmless, table},
     settings::Session,
@@ -79,7 +86,13 @@ async fn alone(client: &Client, environment: &str, path: &str, deleted: bool) ->
         .ok_or_else(|| nothing(if deleted { "it is not deleted" } else { "it is deleted already" }))
 }
 
-pub(super) async fn delete(session: &Session, client: &Client, chosen: &Chosen, manner: Manner) -> Result<(), Failure> {
+pub(super) async fn delete(
+    session: &Session,
+    client: &Client,
+    chosen: &Chosen,
+    manner: Manner,
+    proposal: &Proposal,
+) -> Result<(), Failure> {
     let (environment, targets) = targets(session, client, chosen, false).await?;
     if manner == Manner::OnlyShown {
         let would: Vec<_> = targets.iter().map(|target| json!({ "path": target.path, "version": target.version })).collect();
@@ -87,6 +100,9 @@ pub(super) async fn delete(session: &Session, client: &Client, chosen: &Chosen, 
             let row = |target: &Target| [target.path.clone(), format!("v{}", target.version)];
             table::rows(out, &["WOULD DELETE", "VERSION"], targets.iter().map(row))
         });
+    }
+    if proposal.propose {
+        return proposal.submit_items(session, client, &environment, proposed(&targets, Change::Delete)).await;
     }
     if manner == Manner::Asked {
         preview(&targets);
@@ -124,6 +140,11 @@ fn deletion(target: &Target) -> v1::TransactItem {
     v1::TransactItem { path: target.path.clone(), expect: Some(expect), change: Some(v1::transact_item::Change::Delete(true)) }
 }
 
+fn proposed(targets: &[Target], change: fn(v1::ProposedVersions) -> Change) -> Vec<v1::ProposedItem> {
+    let newest = |target: &Target| item(&target.path, expectation(Some(target.version)), change(v1::ProposedVersions::default()));
+    targets.iter().map(newest).collect()
+}
+
 fn preview(targets: &[Target]) {
     for target in targets.iter().take(SHOWN_MAX) {
         output::to_stderr(&format!("  {}", harmless(&target.path)));
@@ -133,8 +154,11 @@ fn preview(targets: &[Target]) {
     }
 }
 
-pub(super) async fn undelete(session: &Session, client: &Client, chosen: &Chosen) -> Result<(), Failure> {
+pub(super) async fn undelete(session: &Session, client: &Client, chosen: &Chosen, proposal: &Proposal) -> Result<(), Failure> {
     let (environment, targets) = targets(session, client, chosen, true).await?;
+    if proposal.propose {
+        return proposal.submit_items(session, client, &environment, proposed(&targets, Change::Undelete)).await;
+    }
     let calls = targets.iter().map(|target| {
         let (environment, path) = (environment.clone(), target.path.clone());
         let request = v1::VersionsRequest { environment, path: path.clone(), ..Default::default() };

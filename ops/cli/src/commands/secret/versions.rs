@@ -1,12 +1,18 @@
 //! `holdfast secret delete`, `undelete` and `destroy`.
 
 use clap::Args;
-use proto_client::{ClientError, v1};
+use proto_client::{
+    ClientError,
+    v1::{self, proposed_item::Change},
+};
 use serde_json::json;
 
 use super::several::{self, Manner};
 use crate::{
-    commands::{confirm, located},
+    commands::{
+        change::{Proposal, item},
+        confirm, located,
+    },
     exit::{Cause, Doing, Failure},
     numbers,
     settings::Session,
@@ -27,6 +33,10 @@ impl Versions {
     fn request(&self, environment: &str, path: &str) -> v1::VersionsRequest {
         let (environment, path) = (environment.to_owned(), path.to_owned());
         v1::VersionsRequest { environment, path, versions: self.versions.clone(), all: self.all }
+    }
+
+    fn proposed(&self) -> v1::ProposedVersions {
+        v1::ProposedVersions { versions: self.versions.clone(), all: self.all }
     }
 
     fn is_named(&self) -> bool {
@@ -113,6 +123,8 @@ pub(crate) struct Delete {
     /// Skip the confirmation, as with --yes.
     #[arg(short, long, hide = true)]
     force: bool,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 impl Delete {
@@ -124,9 +136,13 @@ impl Delete {
                 (false, true) => Manner::AtOnce,
                 (false, false) => Manner::Asked,
             };
-            return several::delete(session, &client, &self.chosen, manner).await;
+            return several::delete(session, &client, &self.chosen, manner, &self.proposal).await;
         };
         let (environment, path) = located(session, &client, path).await?;
+        if self.proposal.propose {
+            let item = item(&path, None, Change::Delete(self.versions.proposed()));
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
         let answer = client.secrets().delete(self.versions.request(&environment, &path)).await;
         let deleted = self.versions.report(session, ("delete", "deleted"), &path, answer);
         let next = "run `holdfast ls` to see what exists; to delete a folder, add -r";
@@ -144,13 +160,21 @@ pub(crate) struct Undelete {
     chosen: Chosen,
     #[command(flatten)]
     versions: Versions,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 impl Undelete {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let Some(path) = self.chosen.one(&self.versions)? else { return several::undelete(session, &client, &self.chosen).await };
+        let Some(path) = self.chosen.one(&self.versions)? else {
+            return several::undelete(session, &client, &self.chosen, &self.proposal).await;
+        };
         let (environment, path) = located(session, &client, path).await?;
+        if self.proposal.propose {
+            let item = item(&path, None, Change::Undelete(self.versions.proposed()));
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
         let answer = client.secrets().undelete(self.versions.request(&environment, &path)).await;
         self.versions.report(session, ("undelete", "undeleted"), &path, answer)
     }
@@ -166,12 +190,18 @@ pub(crate) struct Destroy {
     path: String,
     #[command(flatten)]
     versions: Versions,
+    #[command(flatten)]
+    proposal: Proposal,
 }
 
 impl Destroy {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, path) = located(session, &client, &self.path).await?;
+        if self.proposal.propose {
+            let item = item(&path, None, Change::Destroy(self.versions.proposed()));
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
         let request = self.versions.request(&environment, &path);
         confirm(session, &format!("Permanently destroy {} in {environment}?", self.versions.words(&path)))?;
         let answer = client.secrets().destroy(request).await;

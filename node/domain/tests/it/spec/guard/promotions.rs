@@ -548,3 +548,24 @@ fn settings_of_an_environment_are_changed_by_who_governs_and_within_bounds() {
         // Whatever lets a promotion through without anybody else is told.
         .recording(["environment.set production - done", "alert.raise - promotions to production done"]);
 }
+
+#[test]
+fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
+    use node_domain::operation::MAINTENANCE_LEVEL;
+    let pager = |name: &str, kinds: Vec<AlertKind>| {
+        let (kind, place, sealed) = (SinkKind::PagerDuty, "https://events.example.com".to_owned(), wrapped_key("sink"));
+        let sink = SinkWish { name: sink_name(name), kind, place, sealed, least: Severity::Warning };
+        done(guard(GuardCommand::PutRoutedSink { sink, kinds }))
+    };
+    let notified = |world: World| {
+        let world = world.when("ana", plan(&[("app/db", "app/db")])).then_is_done();
+        let requests = world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Approval);
+        requests.flat_map(|alert| &alert.owed).map(ToString::to_string).collect::<Vec<_>>()
+    };
+    let before_upgrade = world().and(done(sink("chat", Severity::Warning))).and(done(sink("on-call", Severity::Critical)));
+    assert!(notified(before_upgrade.clone()).is_empty());
+    let upgraded = before_upgrade.and(members::all_understand(MAINTENANCE_LEVEL));
+    let upgraded = upgraded.and(pager("pager", Vec::new())).and(pager("opted-in", vec![AlertKind::Approval]));
+    assert_eq!(notified(upgraded.clone()), ["chat", "opted-in"]);
+    assert!(notified(upgraded.and(done(needing(0)))).is_empty());
+}

@@ -1,0 +1,84 @@
+//! `holdfast change`.
+
+mod proposal;
+mod rule;
+mod show;
+
+use clap::{Args, Subcommand};
+use proto_client::v1;
+
+pub(crate) use self::proposal::{Proposal, item, put_item};
+use crate::{
+    exit::{Cause, Doing, Failure},
+    numbers,
+    settings::Session,
+};
+
+/// Change requests.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Require approval for changes in a folder.
+    Require(rule::Require),
+    /// List and remove the rules of protected folders.
+    #[command(subcommand)]
+    Rule(rule::Command),
+    /// List change requests.
+    #[command(after_help = "Examples:\n  holdfast change list --open")]
+    List {
+        /// Show only open requests.
+        #[arg(long)]
+        open: bool,
+    },
+    /// Show a request with its masked diff.
+    #[command(after_help = "Examples:\n  holdfast change get 57")]
+    Get(Id),
+    /// Approve another person's request.
+    #[command(after_help = "Examples:\n  holdfast change approve 57")]
+    Approve(Id),
+    /// Reject a request, and destroy its pending values.
+    #[command(after_help = "Examples:\n  holdfast change reject 57 --reason 'wrong account'")]
+    Reject {
+        #[command(flatten)]
+        request: Id,
+        /// The reason for the rejection.
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+    },
+    /// Cancel your own request.
+    #[command(after_help = "Examples:\n  holdfast change cancel 57")]
+    Cancel(Id),
+    /// Apply an approved request atomically.
+    #[command(after_help = "Examples:\n  holdfast change apply 57")]
+    Apply(Id),
+}
+
+#[derive(Args)]
+pub(crate) struct Id {
+    /// The request's id.
+    #[arg(value_parser = numbers::id)]
+    id: u64,
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let changes = client.changes();
+        let (verb, id, answer) = match self {
+            Command::Require(command) => return command.run(session, &client).await,
+            Command::Rule(command) => return command.run(session, &client).await,
+            Command::List { open } => {
+                let answer = changes.list(v1::ListChangesRequest { open_only: open }).await;
+                return show::list(session, &answer.doing(|| "list the change requests".to_owned())?);
+            }
+            Command::Get(Id { id }) => ("show", id, changes.get(v1::ChangeRequestId { id }).await),
+            Command::Approve(Id { id }) => ("approve", id, changes.approve(v1::ChangeRequestId { id }).await),
+            Command::Reject { request: Id { id }, reason } => {
+                ("reject", id, changes.reject(v1::RejectChangeRequest { id, reason: reason.unwrap_or_default() }).await)
+            }
+            Command::Cancel(Id { id }) => ("cancel", id, changes.cancel(v1::ChangeRequestId { id }).await),
+            Command::Apply(Id { id }) => ("apply", id, changes.apply(v1::ChangeRequestId { id }).await),
+        };
+        let request = answer.doing(|| format!("{verb} change request {id}"));
+        show::request(session, &request.map_err(|failure| failure.next_for(&Cause::SecretVersion, show::stale_advice(id)))?)
+    }
+}

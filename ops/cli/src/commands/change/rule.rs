@@ -1,0 +1,105 @@
+//! `holdfast change require` and `holdfast change rule`.
+
+use clap::{Args, Subcommand};
+use proto_client::{Client, v1};
+use serde_json::json;
+
+use super::{
+    Proposal,
+    show::{rule_document, rule_text},
+};
+use crate::{
+    commands::location::Location,
+    exit::{Doing, Exit, Failure},
+    output::table,
+    settings::Session,
+};
+
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast change require production:payments/ --approvals 2
+
+This replaces the folder's rule. Weakening it needs --propose.")]
+pub(crate) struct Require {
+    /// A folder or an environment.
+    folder: String,
+    /// How many other people must approve.
+    #[arg(long, value_name = "COUNT", default_value_t = 1)]
+    approvals: u32,
+    /// Exempt a principal, schedule:TARGET or route:NAME.
+    #[arg(long, alias = "except", value_name = "NAME")]
+    exclude: Vec<String>,
+    #[command(flatten)]
+    proposal: Proposal,
+}
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// List the protected folders of all environments.
+    #[command(after_help = "Examples:\n  holdfast change rule list")]
+    List,
+    /// Propose to remove a folder's protection.
+    #[command(after_help = "Examples:\n  holdfast change rule delete production:payments/ --propose")]
+    Delete {
+        /// A folder or an environment.
+        folder: String,
+        #[command(flatten)]
+        proposal: Proposal,
+    },
+}
+
+impl Require {
+    pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let location = folder_named(session, client, &self.folder).await?;
+        let (Location { environment, path: folder }, approvals, exceptions) = (location.clone(), self.approvals, self.exclude);
+        if self.proposal.propose {
+            let rule = Some(v1::ProposedRule { folder, approvals, exceptions, remove: false });
+            return self
+                .proposal
+                .submit(session, client, v1::ProposeChangeRequest { environment, rule, ..Default::default() })
+                .await;
+        }
+        let answer = client.changes().set_rule(v1::SetChangeRuleRequest { environment, folder, approvals, exceptions }).await;
+        let answer = answer.doing(|| format!("set the rule of {location}"))?;
+        answer.warnings.iter().for_each(|warning| session.out.warn(warning));
+        let rule = answer.rule.unwrap_or_default();
+        let mut document = rule_document(&rule);
+        document["index"] = json!(answer.index);
+        session.out.done(&document, &format!("changes in {location} need {} (record {})", rule_text(&rule), answer.index))
+    }
+}
+
+impl Command {
+    pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let Command::Delete { folder, proposal } = self else { return list(session, client).await };
+        if !proposal.propose {
+            return Err(Failure::usage("cannot remove the rule directly", "that requires approval", "add --propose"));
+        }
+        let Location { environment, path: folder } = folder_named(session, client, &folder).await?;
+        let rule = Some(v1::ProposedRule { folder, remove: true, ..Default::default() });
+        proposal.submit(session, client, v1::ProposeChangeRequest { environment, rule, ..Default::default() }).await
+    }
+}
+
+/// A mistyped environment must not become the name of a folder: the intended one would stay unprotected.
+async fn folder_named(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
+    let location = Location::parse(session, client, text).await?;
+    if location.path == text && text.split('/').next().is_some_and(|first| first.contains(':')) {
+        let why = format!("{text} does not start with the name of an environment");
+        return Err(Failure::new(Exit::NotFound, "cannot find the folder", why).next("`holdfast env list` shows them"));
+    }
+    Ok(location.to_folder())
+}
+
+async fn list(session: &Session, client: &Client) -> Result<(), Failure> {
+    let answer = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
+    let answer = answer.doing(|| "list the protected folders".to_owned())?;
+    let rules: Vec<_> = answer.rules.iter().map(rule_document).collect();
+    session.out.show(&json!({ "rules": rules, "index": answer.index }), |out| {
+        let row = |rule: &v1::ChangeRule| {
+            let folder = if rule.folder.is_empty() { "(all)".to_owned() } else { rule.folder.clone() };
+            [rule.environment.clone(), folder, rule.approvals.to_string(), rule.exceptions.join(", ")]
+        };
+        table::rows(out, &["ENVIRONMENT", "FOLDER", "APPROVALS", "EXCEPTIONS"], answer.rules.iter().map(row))
+    })
+}

@@ -1,0 +1,144 @@
+//! Change requests and rules, as tables and as documents.
+
+use std::io::{self, Write};
+
+use proto_client::v1;
+use serde_json::{Value, json};
+
+use crate::{
+    commands::approvals::{changed_fields, progress},
+    exit::Failure,
+    output::{people, table, time},
+    settings::Session,
+};
+
+pub(super) fn request(session: &Session, request: &v1::ChangeRequest) -> Result<(), Failure> {
+    request.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
+    session.out.show(&document(request), |out| {
+        facts(out, request)?;
+        if !request.items.is_empty() {
+            writeln!(out)?;
+            table::rows(out, &["ACTION", "PATH", "VERSION", "VALUE", "DETAILS"], request.items.iter().map(item_row))?;
+        }
+        next_step(request).map_or(Ok(()), |step| writeln!(out, "\nNot applied: {step}."))
+    })
+}
+
+pub(super) fn list(session: &Session, answer: &v1::ListChangesResponse) -> Result<(), Failure> {
+    let requests: Vec<_> = answer.requests.iter().map(document).collect();
+    session.out.show(&json!({ "requests": requests, "index": answer.index }), |out| {
+        let row = |request: &v1::ChangeRequest| {
+            [
+                request.id.to_string(),
+                request.state.clone(),
+                people::one(&request.display_names, &request.requested_by),
+                progress(&request.display_names, &request.approved_by, request.approvals_needed),
+                request.summary.clone(),
+            ]
+        };
+        table::rows(out, &["ID", "STATE", "REQUESTED BY", "APPROVALS", "CHANGE"], answer.requests.iter().map(row))
+    })
+}
+
+pub(super) fn stale_advice(id: u64) -> String {
+    format!("what was reviewed has changed, so the requester must run `holdfast change cancel {id}` and propose it again")
+}
+
+pub(super) fn rule_text(rule: &v1::ChangeRule) -> String {
+    let approvals = format!("{} approval{}", rule.approvals, if rule.approvals == 1 { "" } else { "s" });
+    if rule.exceptions.is_empty() { approvals } else { format!("{approvals}, except by {}", rule.exceptions.join(", ")) }
+}
+
+pub(super) fn rule_document(rule: &v1::ChangeRule) -> Value {
+    json!({ "environment": rule.environment, "folder": rule.folder, "approvals": rule.approvals, "exceptions": rule.exceptions })
+}
+
+fn next_step(request: &v1::ChangeRequest) -> Option<String> {
+    let id = request.id;
+    let may = |verb: &str| request.actions.iter().any(|action| action.allowed && action.action == verb);
+    Some(match request.state.as_str() {
+        "open" if may("approve") => format!("run `holdfast change approve {id}` or `holdfast change reject {id}`"),
+        "open" => {
+            format!("another person must run `holdfast change approve {id}`, and then `holdfast change apply {id}` applies it")
+        }
+        "approved" if may("apply") => format!("run `holdfast change apply {id}`"),
+        "approved" => format!("the requester can now run `holdfast change apply {id}`"),
+        "stale" => stale_advice(id),
+        _ => return None,
+    })
+}
+
+fn facts(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
+    let names = &request.display_names;
+    let removed = request.rule_before.as_ref().map(|_| "none".to_owned());
+    table::facts(
+        out,
+        [
+            ("change request", request.id.to_string()),
+            ("state", request.state.clone()),
+            ("change", request.summary.clone()),
+            ("rule before", request.rule_before.as_ref().map(rule_text).unwrap_or_default()),
+            ("rule after", request.rule_after.as_ref().map(rule_text).or(removed).unwrap_or_default()),
+            ("reason", request.reason.clone()),
+            ("requested by", people::one(names, &request.requested_by)),
+            ("approvals", progress(names, &request.approved_by, request.approvals_needed)),
+            ("no longer valid", people::list(names, &request.lapsed_approvals)),
+            ("closed by", people::one(names, &request.closed_by)),
+            ("rejected because", request.rejection_reason.clone()),
+            ("expires", if request.closed_by.is_empty() { time::local(request.expires_at_ms) } else { String::new() }),
+        ],
+    )
+}
+
+fn item_row(item: &v1::ChangeItem) -> [String; 5] {
+    let reviewed = if item.reviewed_version == 0 { "absent".to_owned() } else { format!("v{}", item.reviewed_version) };
+    let version = if item.new_version == 0 { reviewed } else { format!("{reviewed} → v{}", item.new_version) };
+    let value = match (item.old_bytes, item.new_bytes) {
+        (0, 0) => item.kind.clone(),
+        (0, new) => format!("{}, {new} bytes", item.kind),
+        (old, new) => format!("{}, {old} → {new} bytes", item.kind),
+    };
+    let details = format!("{} {}", changed_fields(&item.fields_added, &item.fields_removed, &item.fields_changed), item.detail);
+    [item.action.clone(), item.path.clone(), version, value, details.trim().to_owned()]
+}
+
+fn document(request: &v1::ChangeRequest) -> Value {
+    let item = |item: &v1::ChangeItem| {
+        json!({
+            "path": item.path,
+            "action": item.action,
+            "detail": item.detail,
+            "reviewed_version": item.reviewed_version,
+            "kind": item.kind,
+            "old_bytes": item.old_bytes,
+            "new_bytes": item.new_bytes,
+            "fields_added": item.fields_added,
+            "fields_removed": item.fields_removed,
+            "fields_changed": item.fields_changed,
+            "new_version": item.new_version,
+        })
+    };
+    let action = |one: &v1::RequestAction| json!({ "action": one.action, "allowed": one.allowed, "why_not": one.why_not });
+    let document = json!({
+        "id": request.id,
+        "kind": request.kind,
+        "state": request.state,
+        "environment": request.environment,
+        "summary": request.summary,
+        "reason": request.reason,
+        "items": request.items.iter().map(item).collect::<Vec<_>>(),
+        "rule_before": request.rule_before.as_ref().map(rule_document),
+        "rule_after": request.rule_after.as_ref().map(rule_document),
+        "requested_by": request.requested_by,
+        "approved_by": request.approved_by,
+        "approvals_needed": request.approvals_needed,
+        "lapsed_approvals": request.lapsed_approvals,
+        "closed_by": request.closed_by,
+        "rejection_reason": request.rejection_reason,
+        "actions": request.actions.iter().map(action).collect::<Vec<_>>(),
+        "created": time::utc(request.created_at_ms),
+        "expires": time::utc(request.expires_at_ms),
+        "index": request.index,
+    });
+    people::with_names(document, &request.display_names)
+}
