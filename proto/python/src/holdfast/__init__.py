@@ -60,6 +60,7 @@ if TYPE_CHECKING:
         IncidentReport,
         PendingApproval,
     )
+    from ._change_models import ChangeItem, ChangeRequest, ChangeRule
     from ._edit_models import AccessChange, EditReport, FieldChange
     from ._identity_models import Entity, EntityAlias, ExposedValue, Group, GroupAlias, Inventory, InventoryItem
     from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
@@ -95,6 +96,7 @@ else:
         "_access_models",
         "_audit_models",
         "_break_glass_models",
+        "_change_models",
         "_edit_models",
         "_identity_models",
         "_pipeline_models",
@@ -134,6 +136,9 @@ __all__ = [
     "BreakGlassRequest",
     "CertificateLogin",
     "Change",
+    "ChangeItem",
+    "ChangeRequest",
+    "ChangeRule",
     "Checkpoint",
     "Client",
     "Coverage",

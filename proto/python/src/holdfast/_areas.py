@@ -10,6 +10,7 @@ from ._api.audit import AsyncAudit
 from ._api.audit_streams import AsyncAuditStreams
 from ._api.backups import AsyncBackups
 from ._api.break_glass import AsyncBreakGlass
+from ._api.changes import AsyncChanges
 from ._api.identity import AsyncEntities, AsyncGroups
 from ._api.objects import AsyncObjects
 from ._api.offboarding import AsyncOffboarding
@@ -206,6 +207,22 @@ class BreakGlass(Wrapper[AsyncBreakGlass]):
     put_profile = blocking(AsyncBreakGlass.put_profile)
     profiles = blocking(AsyncBreakGlass.profiles)
     delete_profile = blocking(AsyncBreakGlass.delete_profile)
+
+
+class Changes(Wrapper[AsyncChanges]):
+    """`Client.changes`."""
+
+    propose = blocking(AsyncChanges.propose)
+    get = blocking(AsyncChanges.get)
+    list = blocking(AsyncChanges.list)
+    approve = blocking(AsyncChanges.approve)
+    reject = blocking(AsyncChanges.reject)
+    cancel = blocking(AsyncChanges.cancel)
+    apply = blocking(AsyncChanges.apply)
+    require = blocking(AsyncChanges.require)
+    propose_rule = blocking(AsyncChanges.propose_rule)
+    propose_rule_removal = blocking(AsyncChanges.propose_rule_removal)
+    rules = blocking(AsyncChanges.rules)
 
 
 _Pipelines = AsyncPipelines["Client"]

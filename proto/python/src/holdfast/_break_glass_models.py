@@ -144,7 +144,7 @@ class IncidentReport:
 
 @dataclass(frozen=True)
 class PendingApproval:
-    """An item of the inbox. `kind` is `break-glass`, `break-glass-review`, `promotion` or `emergency-rotation`."""
+    """An item of the inbox. `kind` is `change`, `break-glass`, `break-glass-review`, `promotion` or `emergency-rotation`."""
 
     kind: str
     id: int

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from ._api.audit_streams import AsyncAuditStreams
     from ._api.backups import AsyncBackups
     from ._api.break_glass import AsyncBreakGlass
+    from ._api.changes import AsyncChanges
     from ._api.identity import AsyncEntities, AsyncGroups
     from ._api.objects import AsyncObjects
     from ._api.offboarding import AsyncOffboarding
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
         AuditStreams,
         Backups,
         BreakGlass,
+        Changes,
         Entities,
         Groups,
         Objects,
@@ -209,6 +211,13 @@ class Client(_BaseClient):
         return BreakGlass(AsyncBreakGlass(self._api.transport))
 
     @property
+    def changes(self) -> "Changes":
+        from ._api.changes import AsyncChanges
+        from ._areas import Changes
+
+        return Changes(AsyncChanges(self._api.transport, self._api.cache))
+
+    @property
     def pipelines(self) -> "Pipelines":
         from ._api.pipelines import AsyncPipelines
         from ._areas import Pipelines
@@ -357,6 +366,12 @@ class AsyncClient(_BaseClient):
         from ._api.break_glass import AsyncBreakGlass
 
         return AsyncBreakGlass(self._api.transport)
+
+    @property
+    def changes(self) -> "AsyncChanges":
+        from ._api.changes import AsyncChanges
+
+        return AsyncChanges(self._api.transport, self._api.cache)
 
     @property
     def pipelines(self) -> "AsyncPipelines[AsyncClient]":

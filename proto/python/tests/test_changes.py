@@ -1,0 +1,48 @@
+import pytest
+
+import holdfast
+
+PASSWORD = "correct horse battery staple"
+
+
+def test_a_protected_folder_changes_only_through_approved_requests(connect, root, policy):
+    def person(name, *capabilities):
+        name = f"{name}-{root.environment}"
+        grants = {"policies": [policy(*capabilities)], "ttl_ms": 600_000}
+        root.request("POST", "/users", json={"name": name, "password": PASSWORD, "grants": grants})
+        return connect(login=holdfast.PasswordLogin(name, PASSWORD))
+
+    ana, ben = person("ana", "read", "create", "update", "delete", "destroy", "governance"), person("ben", "approve").changes
+    for name in "abcdef":
+        root.put(f"pay/{name}", {"key": "old"})
+    root.delete("pay/c")
+    assert [ana.changes.require("pay/")] == ana.changes.rules()
+    with pytest.raises(holdfast.SecretsManagementError) as refused:
+        ana.put("pay/a", "new")
+    assert refused.value.reason == "approval-required"
+    with pytest.raises(holdfast.SecretsManagementError, match="v7"):
+        ana.changes.propose({"pay/a": "new"}, if_versions={"pay/a": 7})
+    for mistake in ({"destroy": {"pay/a": []}}, {"if_versions": {"pay/typo": 1}}):
+        with pytest.raises(ValueError, match="names"):
+            ana.changes.propose(**mistake)
+
+    request = ana.changes.propose(
+        {"pay/a": {"key": "new"}},
+        delete=["pay/b"],
+        undelete=["pay/c"],
+        rollback={"pay/d": 1},
+        move={"pay/e": "pay/moved"},
+        destroy={"pay/f": [1]},
+    )
+    assert [item.action for item in request.items] == ["put", "delete", "undelete", "rollback", "move", "destroy"]
+    assert (request.actions, ben.get(request.id).items[0].fields_changed) == (["cancel"], ["key"])
+    assert ben.approve(request.id).state == "approved"
+    assert ana.get("pay/a").version == 1
+    assert ana.changes.apply(request.id).state == "applied"
+    assert ana.get("pay/a").version == 2
+
+    weaker = ana.changes.propose_rule("pay/", approvals=1, exceptions=[request.requested_by])
+    assert weaker.rule_after.exceptions == [request.requested_by]
+    assert ben.reject(weaker.id, "no").rejection_reason == "no"
+    assert ana.changes.cancel(ana.changes.propose_rule_removal("pay/").id).rule_after is None
+    assert ben.list(open_only=True) == []
