@@ -14,6 +14,7 @@ import { Alerts } from "./pages/Alerts";
 import { ApiReference } from "./pages/ApiReference";
 import { Approvals } from "./pages/approvals/Approvals";
 import { BreakGlass } from "./pages/approvals/BreakGlass";
+import { ChangeRequestPage } from "./pages/approvals/ChangeRequest";
 import { PromotionPage } from "./pages/approvals/Promotion";
 import { Audit } from "./pages/audit/Audit";
 import { Proofs } from "./pages/audit/Proofs";
@@ -68,6 +69,7 @@ function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
       return second === "runs" && name ? <RunPage id={name} from={query.get("from") ?? ""} /> : <Pipelines filters={query} />;
     case "approvals":
       if (!name) return <Approvals tab={second ?? "inbox"} />;
+      if (second === "changes") return <ChangeRequestPage id={name} />;
       return second === "promotions" ? <PromotionPage id={name} /> : <BreakGlass id={name} />;
     case "access":
       if (second === "offboard" && name) return <Offboarding name={name} />;

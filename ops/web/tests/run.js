@@ -16,6 +16,7 @@ import "./suites/protection.js";
 import "./suites/posture.js";
 import "./suites/speed.js";
 import "./suites/examples.js";
+import "./suites/changes.js";
 import "./roles/administrator.js";
 import "./roles/developer.js";
 import "./roles/approver.js";

@@ -1,16 +1,18 @@
 // Denied requests raise alerts, so pages do not probe. They read the caller's own rules, and skip what no rule could allow.
-// This is only a hint: the cluster decides every request, and the user can always try anyway.
+// The cluster decides every request. Where a rule has conditions, which only the cluster evaluates, pages offer the action.
 import { api, get } from "./client";
 import type { Environment, Policy, Role, Rule, Token } from "./types";
 
 /** The internal environment in which the cluster stores the mounts, roles and settings of the Vault API. It is no stage. */
 export const VAULT_ENVIRONMENT = "vault";
 
+const KV_CAPABILITIES = ["read", "create", "update", "delete", "metadata"];
+
 export interface Viewer {
   token: Token;
   environments: Environment[];
-  /** Whether some rule allows the capability: in an environment, or else in the system scope. */
-  may(capability: string, environment?: string): boolean;
+  /** Whether the rules can allow the capability, on this path or else on any. Without an environment, or with `*`, in the system scope. */
+  may(capability: string, environment?: string, path?: string): boolean;
   /** Whether some rule allows a capability of the system scope on every name that starts with `prefix`. */
   mayUse(capability: string, prefix: string): boolean;
   /** Whether a listing of the environment is sure to be complete. The cluster leaves out the paths that the caller may not list. */
@@ -21,7 +23,7 @@ export interface Viewer {
   reads(environment: string, path: string): boolean;
 }
 
-async function rulesOf(token: Token): Promise<Rule[] | "all"> {
+async function policiesOf(token: Token): Promise<Policy[] | "all"> {
   const roles = await Promise.all(token.roles.map((name) => get<Role>(api`/roles/${name}`).catch(() => null)));
   const names = new Set([
     ...token.policies,
@@ -30,7 +32,7 @@ async function rulesOf(token: Token): Promise<Rule[] | "all"> {
   ]);
   if (names.has("root")) return "all";
   const policies = await Promise.all([...names].map((name) => get<Policy>(api`/policies/${name}`).catch(() => null)));
-  return policies.flatMap((policy) => policy?.rules ?? []);
+  return policies.filter((policy) => policy !== null);
 }
 
 /** In a rule, `+` is one segment and a final `*` is any text. */
@@ -54,13 +56,23 @@ function stage(environment: Environment): number {
 }
 
 export async function loadViewer(token: Token): Promise<Viewer> {
-  const [rules, list] = await Promise.all([rulesOf(token), get<{ environments: Environment[] }>("/environments")]);
+  const [policies, list] = await Promise.all([policiesOf(token), get<{ environments: Environment[] }>("/environments")]);
+  const rules = policies === "all" ? policies : policies.flatMap((policy) => policy.rules);
+  // The rules of a Vault policy only summarize it, and may leave out lines, so they rule out little.
+  const summaries = new Set(policies === "all" ? [] : policies.flatMap((policy) => (policy.vault_text ? policy.rules : [])));
   const about = (capability: string, environment: string) =>
     rules === "all"
       ? []
       : rules.filter((rule) => rule.capabilities.includes(capability) && ["*", environment].includes(rule.environment));
-  const may = (capability: string, environment = "*") =>
-    rules === "all" || about(capability, environment).some(({ deny }) => !deny);
+  function may(capability: string, environment = "*", path?: string) {
+    if (token.environments.length > 0 && !token.environments.includes(environment)) return false;
+    const covers = (rule: Rule) => (path === undefined ? rule.path === "*" : matches(rule.path, path));
+    const allows = (rule: Rule) => !rule.deny && (path === undefined || summaries.has(rule) || covers(rule));
+    const denies = (rule: Rule) => rule.deny && !summaries.has(rule) && isUnconditional(rule) && covers(rule);
+    const unsure = KV_CAPABILITIES.includes(capability) && environment !== VAULT_ENVIRONMENT ? [...summaries] : [];
+    const relevant = [...about(capability, environment), ...unsure.filter((rule) => rule.environment === environment)];
+    return rules === "all" || (relevant.some(allows) && !relevant.some(denies));
+  }
   const mayUse = (capability: string, prefix: string) =>
     rules === "all" ||
     about(capability, "*").some(({ deny, path }) => !deny && path.endsWith("*") && prefix.startsWith(path.slice(0, -1)));

@@ -43,6 +43,8 @@ export interface Token {
   roles: string[];
   /** From its entity and groups. Only in lookups. */
   identity_policies?: string[];
+  /** The environments that it is bound to. Empty means all. */
+  environments: string[];
   login: string;
   /** 0 if it cannot be renewed. */
   renewal_ms: number;
@@ -230,6 +232,8 @@ export interface Promotion {
   state: string;
   reason: string;
   items: PromotionItem[];
+  /** A node of an earlier release leaves it out. */
+  actions?: string[];
   display_names: Names;
 }
 export interface PromotionItem {

@@ -75,7 +75,7 @@ export function Dialog({ title, environment, loses, children }: DialogProps) {
   );
 }
 
-interface FormDialogProps {
+export interface FormDialogProps {
   title: string;
   submit: string;
   environment?: string;

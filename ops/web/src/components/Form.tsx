@@ -38,6 +38,7 @@ interface FieldProps {
   /** How the empty choice reads. */
   emptyChoice?: string;
   onChoice?: (choice: string) => void;
+  onText?: (text: string) => void;
 }
 
 export function Field({
@@ -53,6 +54,7 @@ export function Field({
   options,
   emptyChoice = "any",
   onChoice,
+  onText,
 }: FieldProps) {
   const id = useId();
   const [choice, setChoice] = useState(initial ?? options?.[0]);
@@ -80,7 +82,12 @@ export function Field({
       ) : rows ? (
         <textarea {...text} rows={rows} />
       ) : (
-        <input {...text} type={type as "text"} step={type === "datetime-local" ? 1 : undefined} />
+        <input
+          {...text}
+          type={type as "text"}
+          step={type === "datetime-local" ? 1 : undefined}
+          onInput={(event) => onText?.(event.currentTarget.value)}
+        />
       )}
       {hint && (
         <small id={`${id}-hint`} class="muted">

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { ApiError, refresh } from "../api/client";
-import { useViewer } from "../api/session";
+import { useViewer, ViewerContext } from "../api/session";
 import type { Query } from "../lib/hooks";
 import { Empty, Notice } from "./Layout";
 import { Message } from "./Text";
@@ -72,7 +72,11 @@ export function Requires({
   const viewer = useViewer();
   const scope = `${capability} ${environment}`;
   const [tried, setTried] = useState("");
-  if (tried === scope || viewer.may(capability, environment)) return <>{children}</>;
+  if (viewer.may(capability, environment)) return <>{children}</>;
+  if (tried === scope) {
+    const may: typeof viewer.may = (wanted, ...place) => wanted === capability || viewer.may(wanted, ...place);
+    return <ViewerContext.Provider value={{ ...viewer, may }}>{children}</ViewerContext.Provider>;
+  }
   return (
     <Empty icon="lock" title="You have no access to this">
       None of your policies allows <code>{capability}</code>

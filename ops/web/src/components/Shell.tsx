@@ -45,6 +45,16 @@ const NAVIGATION: [group: string, [label: string, page: string, icon: IconName][
   ],
 ];
 
+/** Pages that show nothing without one of these capabilities in the system scope. */
+const NEEDS: Record<string, string[]> = {
+  pipelines: ["identities", "audit"],
+  access: ["identities", "tokens", "policies", "audit"],
+  audit: ["audit"],
+  alerts: ["alerts"],
+  protection: ["alerts", "governance"],
+  snapshots: ["cluster"],
+};
+
 const THEME = "holdfast.theme";
 
 export function applyTheme(): void {
@@ -68,7 +78,11 @@ export function Brand() {
 
 function Sidebar() {
   const { segments } = route.use();
-  const { token } = useViewer();
+  const { token, may, environments } = useViewer();
+  const isOffered = (page: string) =>
+    page === "stores"
+      ? environments.some(({ name }) => may("governance", name))
+      : (NEEDS[page]?.some((capability) => may(capability)) ?? true);
   const [isOpen, setOpen] = useState(false);
   useEffect(() => setOpen(false), [segments]);
   return (
@@ -86,12 +100,14 @@ function Sidebar() {
         {NAVIGATION.map(([group, links]) => (
           <div key={group}>
             {group && <p>{group}</p>}
-            {links.map(([label, page, icon]) => (
-              <a key={page} href={href(page)} aria-current={page === (segments[0] ?? "") ? "page" : undefined}>
-                <Icon name={icon} />
-                {label}
-              </a>
-            ))}
+            {links
+              .filter(([, page]) => isOffered(page))
+              .map(([label, page, icon]) => (
+                <a key={page} href={href(page)} aria-current={page === (segments[0] ?? "") ? "page" : undefined}>
+                  <Icon name={icon} />
+                  {label}
+                </a>
+              ))}
           </div>
         ))}
       </nav>

@@ -1,4 +1,5 @@
 import { api, change } from "../api/client";
+import { useViewer } from "../api/session";
 import { ActionButton, DialogButton, FormDialog } from "../components/Dialog";
 import { EnvironmentSwitch, useEnvironment } from "../components/Environments";
 import { Card, Empty, Notice, Page } from "../components/Layout";
@@ -19,22 +20,29 @@ interface Lease {
   last_failure: string;
 }
 
-function Actions({ environment, name, username, state }: Lease) {
+function Actions({ environment, name, username, state, principal }: Lease) {
+  const viewer = useViewer();
+  const may = (capability: string) =>
+    principal === viewer.token.principal || viewer.may(capability, environment, `creds/${name.split("/")[0]}`);
   const send = (verb: string) => change<Lease>("POST", api`/environments/${environment}/leases/${verb}`, { lease: name });
   return (
     <>
-      {state === "active" && <ActionButton label="Renew" about={name} run={() => send("renew").then(() => `Renewed ${name}.`)} />}
-      <DialogButton label="Revoke" about={name}>
-        <FormDialog
-          title={`Revoke ${name}?`}
-          submit="Revoke"
-          environment={environment}
-          isDangerous
-          onSubmit={() => send("revoke").then(() => `Revoked ${name}.`)}
-        >
-          <p>The database user {username} and its sessions are removed within moments.</p>
-        </FormDialog>
-      </DialogButton>
+      {state === "active" && may("update") && (
+        <ActionButton label="Renew" about={name} run={() => send("renew").then(() => `Renewed ${name}.`)} />
+      )}
+      {may("delete") && (
+        <DialogButton label="Revoke" about={name}>
+          <FormDialog
+            title={`Revoke ${name}?`}
+            submit="Revoke"
+            environment={environment}
+            isDangerous
+            onSubmit={() => send("revoke").then(() => `Revoked ${name}.`)}
+          >
+            <p>The database user {username} and its sessions are removed within moments.</p>
+          </FormDialog>
+        </DialogButton>
+      )}
     </>
   );
 }

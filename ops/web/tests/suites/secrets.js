@@ -237,8 +237,7 @@ scenario("a user without a permission is told so, and browsing causes no denial"
   await tab.sees("None of your policies allows");
   assert.deepEqual(denials, []);
   await tab.go("secrets/production/orders/database");
-  await tab.click("Reveal");
-  await tab.sees("Permission denied");
+  await tab.sees("None of your policies allows reading it");
 });
 
 scenario("a user opens a secret that they may read but not list, and the comparison does not call it missing", async (open) => {

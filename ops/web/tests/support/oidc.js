@@ -5,8 +5,8 @@ import { random } from "./cluster.js";
 
 export const PROVIDER_NAME = "<b class=injected>Sam</b>";
 
-/** A minimal OpenID Connect provider that logs everybody in as a member of `developers`. */
-export async function startProvider() {
+/** A minimal OpenID Connect provider that logs everybody in as a member of `developers`, unless `claims` says otherwise by then. */
+export async function startProvider(claims = {}) {
   const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const encode = (value) => Buffer.from(JSON.stringify(value)).toString("base64url");
   let nonce;
@@ -21,7 +21,7 @@ export async function startProvider() {
         .end();
     }
     const now = Math.floor(Date.now() / 1000);
-    const signed = `${encode({ alg: "RS256", kid: "one" })}.${encode({ iss: issuer, aud: "holdfast", sub: "staff", name: PROVIDER_NAME, groups: ["developers"], nonce, iat: now, exp: now + 300 })}`;
+    const signed = `${encode({ alg: "RS256", kid: "one" })}.${encode({ iss: issuer, aud: "holdfast", sub: "staff", name: PROVIDER_NAME, groups: ["developers"], ...claims, nonce, iat: now, exp: now + 300 })}`;
     const answers = {
       "/.well-known/openid-configuration": {
         issuer,

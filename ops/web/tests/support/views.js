@@ -26,6 +26,8 @@ export async function views(cluster) {
     ["pipelines", "pipelines"],
     ["pipelines-new", "pipelines", "New pipeline"],
     ["approvals", "approvals"],
+    ["changes", "approvals/changes"],
+    ["change-rules", "approvals/rules"],
     ["break-glass-list", "approvals/break-glass"],
     ["break-glass", `approvals/break-glass/${request.id}`],
     ["promotions", "approvals/promotions"],

@@ -1,4 +1,5 @@
 import { api, change } from "../../api/client";
+import { useViewer } from "../../api/session";
 import type { Machine } from "../../api/types";
 import { CredentialDialog, DialogButton, FormDialog, openDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
@@ -39,6 +40,7 @@ function SecretIdButton({ name, role_id }: Machine) {
 }
 
 export function Machines() {
+  const { may } = useViewer();
   const query = useQuery<{ machines: Machine[] }>("/machines");
   const add = (
     <DialogButton label="New machine" icon="plus" kind="primary">
@@ -72,16 +74,17 @@ export function Machines() {
               ),
               Access: ({ grants }) => <GrantList {...grants} />,
               "Last active": ({ last_used_at }) => <Time at={last_used_at} />,
-              Actions: (machine) => (
-                <>
-                  <SecretIdButton {...machine} />
-                  <DialogButton label="Secret ids" about={`of ${machine.name}`}>
-                    <SecretIds machine={machine.name} />
-                  </DialogButton>
-                  <EditGrants collection="machines" name={machine.name} grants={machine.grants} />
-                  <DeleteButton collection="machines" name={machine.name} effect="Its secret ids and tokens are revoked." />
-                </>
-              ),
+              Actions: (machine) =>
+                may("identities", "*", machine.name) && (
+                  <>
+                    <SecretIdButton {...machine} />
+                    <DialogButton label="Secret ids" about={`of ${machine.name}`}>
+                      <SecretIds machine={machine.name} />
+                    </DialogButton>
+                    <EditGrants collection="machines" name={machine.name} grants={machine.grants} />
+                    <DeleteButton collection="machines" name={machine.name} effect="Its secret ids and tokens are revoked." />
+                  </>
+                ),
             }}
           />
         )}

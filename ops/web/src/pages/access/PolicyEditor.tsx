@@ -4,7 +4,7 @@ import { useViewer } from "../../api/session";
 import type { Policy, Rule } from "../../api/types";
 import { putIfVersion } from "../../api/unchanged";
 import { Icon } from "../../components/Icon";
-import { Notice, Page } from "../../components/Layout";
+import { Card, Notice, Page } from "../../components/Layout";
 import { Loaded, Problem } from "../../components/Problem";
 import { toast } from "../../components/Toast";
 import { shell } from "../../lib/format";
@@ -109,6 +109,7 @@ function Editor({ initial }: { initial: Policy }) {
 }
 
 export function PolicyEditor({ name, isNew }: { name: string; isNew: boolean }) {
+  const mayEdit = useViewer().may("policies", "*", name);
   // Loaded once: a later reload that failed would discard the draft.
   const [loading] = useState(() =>
     isNew ? Promise.resolve({ name, version: 0, rules: [] }) : get<Policy>(api`/policies/${name}`),
@@ -124,7 +125,19 @@ export function PolicyEditor({ name, isNew }: { name: string; isNew: boolean }) 
       ]}
       command={shell`holdfast policy get ${name} -o yaml`}
     >
-      <Loaded query={query}>{(policy) => (policy.vault_text ? <VaultPolicy {...policy} /> : <Editor initial={policy} />)}</Loaded>
+      <Loaded query={query}>
+        {(policy) =>
+          policy.vault_text ? (
+            <VaultPolicy {...policy} />
+          ) : mayEdit ? (
+            <Editor initial={policy} />
+          ) : (
+            <Card title="Rules">
+              <RuleLines rules={policy.rules} />
+            </Card>
+          )
+        }
+      </Loaded>
     </Page>
   );
 }

@@ -1,6 +1,7 @@
 import { exchange, refresh } from "../../api/client";
-import { VAULT_ENVIRONMENT } from "../../api/permissions";
+import { mayWrite, VAULT_ENVIRONMENT } from "../../api/permissions";
 import { isBroken, loadProviders, mountEntry, type Provider } from "../../api/providers";
+import { useViewer } from "../../api/session";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Card, Empty } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
@@ -26,14 +27,17 @@ function State(provider: Provider) {
 }
 
 function Providers() {
+  const { may } = useViewer();
   const query = useQuery("providers", loadProviders);
   return (
     <Card
       title="Single sign-on"
       actions={
-        <DialogButton label="Set up single sign-on" icon="plus" kind="primary">
-          <SsoDialog />
-        </DialogButton>
+        mayWrite(may, VAULT_ENVIRONMENT) && (
+          <DialogButton label="Set up single sign-on" icon="plus" kind="primary">
+            <SsoDialog />
+          </DialogButton>
+        )
       }
     >
       <Loaded query={query}>
@@ -62,19 +66,23 @@ function Providers() {
                     <DialogButton label="How to log in" about={`at ${provider.mount}`}>
                       <SsoReadyDialog mount={provider.mount} hasGroups={Boolean(provider.role?.groups_claim)} />
                     </DialogButton>
-                    <DialogButton label="Edit" about={provider.mount}>
-                      <SsoDialog saved={provider} />
-                    </DialogButton>
-                    <DialogButton label="Remove" about={provider.mount}>
-                      <FormDialog
-                        title={`Remove single sign-on at ${provider.mount}?`}
-                        submit="Remove"
-                        isDangerous
-                        onSubmit={() => remove(provider.mount)}
-                      >
-                        <p>Everyone who logged in through it is logged out.</p>
-                      </FormDialog>
-                    </DialogButton>
+                    {may("update", VAULT_ENVIRONMENT) && (
+                      <DialogButton label="Edit" about={provider.mount}>
+                        <SsoDialog saved={provider} />
+                      </DialogButton>
+                    )}
+                    {may("delete", VAULT_ENVIRONMENT) && (
+                      <DialogButton label="Remove" about={provider.mount}>
+                        <FormDialog
+                          title={`Remove single sign-on at ${provider.mount}?`}
+                          submit="Remove"
+                          isDangerous
+                          onSubmit={() => remove(provider.mount)}
+                        >
+                          <p>Everyone who logged in through it is logged out.</p>
+                        </FormDialog>
+                      </DialogButton>
+                    )}
                   </>
                 ),
             }}

@@ -15,12 +15,13 @@ import { InviteDialog, LockoutDialog, ResetDialog } from "./UserDialogs";
 const isLocked = ({ locked_until }: User) => Date.parse(locked_until ?? "") > Date.now();
 
 function SecondFactor({ name, has_totp, requires_totp }: User) {
+  const mayChange = useViewer().may("identities", "*", name);
   const send = (method: string, state: string) => () =>
     change(method, api`/users/${name}/totp/requirement`).then(() => `A second factor is ${state} for ${name}.`);
   return (
     <div class="actions start">
       {has_totp ? <Badge tone="good">enabled</Badge> : <span class="muted">{requires_totp ? "not set up" : "none"}</span>}
-      {requires_totp ? (
+      {!mayChange ? null : requires_totp ? (
         <DialogButton label="Make optional" about={`the second factor of ${name}`}>
           <FormDialog
             title={`Make the second factor of ${name} optional?`}
@@ -45,7 +46,9 @@ function SecondFactor({ name, has_totp, requires_totp }: User) {
 
 function Actions(user: User) {
   const { name, disabled, grants } = user;
-  const isSelf = useViewer().token.principal === name;
+  const { may, token } = useViewer();
+  if (!may("identities", "*", name)) return null;
+  const isSelf = token.principal === name;
   const send = (verb: string, state: string) => () =>
     change("POST", api`/users/${name}/${verb}`).then(() => `${name} is ${state}.`);
   return (

@@ -1,32 +1,29 @@
-import { DialogButton } from "../../components/Dialog";
 import { Page, Tabs } from "../../components/Layout";
 import { BreakGlassList } from "./BreakGlassList";
+import { ChangeRequests } from "./ChangeRequest";
+import { ChangeRules } from "./ChangeRules";
 import { Inbox } from "./Inbox";
-import { PlanDialog, Promotions } from "./Promotion";
+import { PlanButton, Promotions } from "./Promotion";
 
-const TABS: [string, string][] = [
-  ["Inbox", "#/approvals"],
-  ["Break-glass", "#/approvals/break-glass"],
-  ["Promotions", "#/approvals/promotions"],
-];
+const SECTIONS = [
+  { name: "Inbox", command: "holdfast approvals", List: Inbox },
+  { name: "Changes", command: "holdfast change list", List: ChangeRequests },
+  { name: "Break-glass", command: "holdfast break-glass list", List: BreakGlassList },
+  { name: "Promotions", command: "holdfast promote list", List: Promotions },
+  { name: "Rules", command: "holdfast change rule list", List: ChangeRules },
+] as const;
 
 export function Approvals({ tab }: { tab: string }) {
-  const command =
-    { "break-glass": "holdfast break-glass list", promotions: "holdfast promote list" }[tab] ?? "holdfast approvals";
-  const actions = tab === "promotions" && (
-    <DialogButton label="Request promotion" kind="primary">
-      <PlanDialog />
-    </DialogButton>
-  );
+  const { command, List } = SECTIONS.find(({ name }) => name.toLowerCase() === tab) ?? SECTIONS[0];
   return (
     <Page
       title="Approvals"
       summary="Changes and emergency access that need other people's consent."
-      actions={actions}
+      actions={tab === "promotions" && <PlanButton />}
       command={command}
     >
-      <Tabs label="Approvals" items={TABS} current={tab} />
-      {tab === "break-glass" ? <BreakGlassList /> : tab === "promotions" ? <Promotions /> : <Inbox />}
+      <Tabs label="Approvals" items={SECTIONS.map(({ name }) => [name, `#/approvals/${name.toLowerCase()}`])} current={tab} />
+      <List />
     </Page>
   );
 }

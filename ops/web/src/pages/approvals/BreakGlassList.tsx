@@ -1,4 +1,4 @@
-import { api, change, getAsSelf } from "../../api/client";
+import { api, change, getAsSelf, grant } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { BreakGlassProfile, BreakGlassRequest } from "../../api/types";
 import { DialogButton, FormDialog } from "../../components/Dialog";
@@ -72,13 +72,17 @@ function ProfileDialog() {
 
 function Profiles() {
   const query = useQuery<{ profiles: BreakGlassProfile[] }>("/break-glass/profiles", getAsSelf);
+  const { may, token } = useViewer();
+  const names = [token.principal, ...token.roles.map((role) => `role:${role}`)];
+  // A grant's token does not show the roles of the login that would make the request.
+  const mayRequest = ({ requesters }: BreakGlassProfile) => grant.get() || requesters.some((name) => names.includes(name));
   const add = (
     <DialogButton label="New profile" icon="plus">
       <ProfileDialog />
     </DialogButton>
   );
   return (
-    <Card title="Profiles" actions={useViewer().may("governance") && query.data && add}>
+    <Card title="Profiles" actions={may("governance") && query.data && add}>
       <Loaded query={query}>
         {({ profiles }) => (
           <Table
@@ -118,11 +122,12 @@ function Profiles() {
                   {approvals} of <People principals={approvers.map(({ name }) => name)} names={display_names} />
                 </>
               ),
-              Actions: (profile) => (
-                <DialogButton label="Request access" about={profile.name} kind="danger">
-                  <RequestDialog {...profile} />
-                </DialogButton>
-              ),
+              Actions: (profile) =>
+                mayRequest(profile) && (
+                  <DialogButton label="Request access" about={profile.name} kind="danger">
+                    <RequestDialog {...profile} />
+                  </DialogButton>
+                ),
             }}
           />
         )}

@@ -12,7 +12,8 @@ import { href } from "../../lib/router";
 
 export function approvalHref({ kind, id }: ApprovalItem): string {
   if (kind === "emergency-rotation") return href("approvals");
-  return href(`approvals/${kind === "promotion" ? "promotions" : "break-glass"}/${id}`);
+  if (kind.startsWith("break-glass")) return href(`approvals/break-glass/${id}`);
+  return href(`approvals/${kind === "promotion" ? "promotions" : "changes"}/${id}`);
 }
 
 /** The inbox has only a summary, and an approver must see every path. */
@@ -69,12 +70,12 @@ export function Inbox() {
             rowKey={({ kind, id }) => kind + id}
             empty={
               <Empty icon="check" title="Nothing is waiting">
-                Break-glass requests and reviews, promotions and emergency rotations appear here.
+                Change requests, break-glass requests and reviews, promotions and emergency rotations appear here.
               </Empty>
             }
             columns={{
               Kind: ({ kind }) => (
-                <Badge tone={kind === "promotion" ? "info" : kind === "break-glass" ? "bad" : "warn"}>
+                <Badge tone={["promotion", "change"].includes(kind) ? "info" : kind === "break-glass" ? "bad" : "warn"}>
                   {kind.replace(/-(r)/, " $1")}
                 </Badge>
               ),

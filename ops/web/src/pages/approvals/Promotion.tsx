@@ -2,21 +2,19 @@ import { api, change } from "../../api/client";
 import { VAULT_ENVIRONMENT } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import type { Promotion, PromotionItem } from "../../api/types";
-import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
+import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty, Facts, Page } from "../../components/Layout";
-import { People, Person } from "../../components/Person";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { Badge, EnvironmentBadge, Tags, Time } from "../../components/Text";
+import { Badge, EnvironmentBadge, Time } from "../../components/Text";
 import { count, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href, navigate } from "../../lib/router";
+import { ChangedFields, Progress, RequestActions } from "./RequestParts";
 
-export function PlanDialog() {
-  const names = useViewer()
-    .environments.map(({ name }) => name)
-    .filter((name) => name !== VAULT_ENVIRONMENT);
+function PlanDialog({ sources, targets }: { sources: string[]; targets: string[] }) {
   async function submit(form: FormValues) {
     const paths = form
       .raw("paths")
@@ -34,11 +32,23 @@ export function PlanDialog() {
         A promotion copies values to another environment without showing them. Nothing changes until it is approved and applied.
       </p>
       <div class="fields">
-        <Field label="From" name="from" options={names} />
-        <Field label="To" name="to" options={names} initial={names[1]} />
+        <Field label="From" name="from" options={sources} />
+        <Field label="To" name="to" options={targets} initial={targets.find((name) => name !== sources[0])} />
       </div>
       <Field label="Secrets" name="paths" rows={3} required hint="One path on each line. End a folder with a slash." />
     </FormDialog>
+  );
+}
+
+export function PlanButton() {
+  const { environments, may } = useViewer();
+  const targets = environments.map(({ name }) => name).filter((name) => name !== VAULT_ENVIRONMENT && may("promote", name));
+  const sources = targets.filter((name) => may("read", name));
+  if (sources.length === 0 || targets.length < 2) return null;
+  return (
+    <DialogButton label="Request promotion" kind="primary">
+      <PlanDialog sources={sources} targets={targets} />
+    </DialogButton>
   );
 }
 
@@ -80,60 +90,9 @@ export function Promotions() {
   );
 }
 
-function Actions({ id, to, state, requested_by, approved_by, items }: Promotion) {
-  const { principal } = useViewer().token;
-  const send = (verb: string, confirmation: string, body?: object) =>
-    change("POST", api`/promotions/${id}/${verb}`, body).then(() => confirmation);
-  if (state !== "open" && state !== "approved") return null;
-  return (
-    <>
-      {principal === requested_by ? (
-        <ActionButton label="Cancel the request" run={() => send("cancel", "Cancelled the promotion.")} />
-      ) : (
-        <DialogButton label="Reject">
-          <FormDialog
-            title="Reject the promotion?"
-            submit="Reject"
-            isDangerous
-            onSubmit={(form) => send("reject", "Rejected the promotion.", { reason: form.text("reason") })}
-          >
-            <Field label="Reason" name="reason" />
-          </FormDialog>
-        </DialogButton>
-      )}
-      {state === "open" && principal !== requested_by && !approved_by.includes(principal) && (
-        <ActionButton label="Approve" kind="primary" run={() => send("approve", "Approved the promotion.")} />
-      )}
-      {state === "approved" && (
-        <DialogButton label="Apply" kind="primary">
-          <FormDialog
-            title={`Write ${count(items.length, "secret")} to ${to}?`}
-            submit="Apply"
-            environment={to}
-            onSubmit={() => send("apply", "Applied the promotion.")}
-          />
-        </DialogButton>
-      )}
-    </>
-  );
-}
-
-function ChangedFields({ kind, to_bytes, fields_added, fields_changed, fields_removed, warning }: PromotionItem) {
-  const lines = Object.entries({ Added: fields_added, Changed: fields_changed, Removed: fields_removed }).filter(
-    ([, fields]) => fields.length > 0,
-  );
-  const changed = to_bytes > 0 ? "the whole value" : "withheld: you or the requester may not read the target";
-  return (
-    <div class="stack tight">
-      {lines.length === 0 && <span class="muted">{{ new: "the whole value", same: "none" }[kind] ?? changed}</span>}
-      {lines.map(([verb, fields]) => (
-        <span key={verb}>
-          {verb}: <Tags items={fields} />
-        </span>
-      ))}
-      {warning && <small class="notice warn">{warning}</small>}
-    </div>
-  );
+function withoutFields({ kind, to_bytes }: PromotionItem): string {
+  if (kind === "same") return "none";
+  return kind === "new" || to_bytes > 0 ? "the whole value" : "withheld: you or the requester may not read the target";
 }
 
 export function PromotionPage({ id }: { id: string }) {
@@ -146,7 +105,17 @@ export function PromotionPage({ id }: { id: string }) {
         ["Approvals", "#/approvals"],
         ["Promotions", "#/approvals/promotions"],
       ]}
-      actions={query.data && <Actions {...query.data} />}
+      actions={
+        query.data && (
+          <RequestActions
+            noun="promotion"
+            url={api`/promotions/${id}`}
+            environment={query.data.to}
+            allowed={query.data.actions ?? ["approve", "reject", "apply"]}
+            effect={`This writes ${count(query.data.items.length, "secret")} to ${query.data.to}.`}
+          />
+        )
+      }
       command={shell`holdfast promote show ${id}`}
     >
       <Loaded query={query}>
@@ -157,14 +126,7 @@ export function PromotionPage({ id }: { id: string }) {
                 items={{
                   Route: <Route {...promotion} />,
                   "Requested by": <Person principal={promotion.requested_by} names={promotion.display_names} />,
-                  Approvals: (
-                    <>
-                      {promotion.approved_by.length} of {promotion.approvals_needed}
-                      <small class="muted">
-                        <People principals={promotion.approved_by} names={promotion.display_names} />
-                      </small>
-                    </>
-                  ),
+                  Approvals: <Progress {...promotion} />,
                   Expires: ["open", "approved"].includes(promotion.state) && <Time at={promotion.expires_at} />,
                   Reason: promotion.reason,
                 }}
@@ -180,7 +142,7 @@ export function PromotionPage({ id }: { id: string }) {
                   Change: ({ kind }) => <Badge>{kind}</Badge>,
                   Source: ({ from_version }) => `v${from_version}`,
                   Replaces: ({ to_version }) => (to_version ? `v${to_version}` : <span class="muted">nothing</span>),
-                  Fields: (item) => <ChangedFields {...item} />,
+                  Fields: (item) => <ChangedFields item={item} otherwise={withoutFields(item)} />,
                 }}
               />
             </Card>

@@ -1,5 +1,6 @@
 import { useEffect } from "preact/hooks";
 import { api, call, get, ignoreStatus, refresh } from "../../api/client";
+import { useViewer } from "../../api/session";
 import { warn } from "../../api/warnings";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Card, Notice } from "../../components/Layout";
@@ -48,7 +49,10 @@ async function rotate(name: string, rotatable: ExposedValue[]): Promise<string> 
 
 function Values({ inventory, list }: { inventory: Inventory; list: ExposureList }) {
   const open = list.exposures.filter(({ state }) => ["open", "known", "rotating"].includes(state));
-  const rotatable = open.filter(({ state, manual_reason }) => state !== "rotating" && !manual_reason);
+  const { may } = useViewer();
+  const rotatable = open.filter(
+    ({ state, manual_reason, environment, path }) => state !== "rotating" && !manual_reason && may("update", environment, path),
+  );
   const isRotating = open.some(({ state }) => state === "rotating");
   useEffect(() => {
     // Every request is an audit record, so only a visible tab polls, and only during a rotation.

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { api, change } from "../../api/client";
+import { useViewer } from "../../api/session";
 import type { Rotation } from "../../api/types";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
 import { Checkbox, Field, type FormValues } from "../../components/Form";
@@ -43,6 +44,7 @@ function State({ state, is_late, skipped, last_failure, old_version, grace_ends_
 
 function Actions(rotation: Rotation) {
   const { environment, path, state } = rotation;
+  if (!useViewer().may("update", environment, path)) return null;
   if (state !== "failed")
     return (
       <DialogButton label="Rotate now" about={path}>

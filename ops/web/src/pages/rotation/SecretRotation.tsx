@@ -1,4 +1,5 @@
 import { api, get } from "../../api/client";
+import { useViewer } from "../../api/session";
 import type { RotationStatus } from "../../api/types";
 import { DialogButton } from "../../components/Dialog";
 import { Card, Empty } from "../../components/Layout";
@@ -9,16 +10,21 @@ import { ScheduleDialog } from "./Schedules";
 
 export function SecretRotation({ environment, path }: { environment: string; path: string }) {
   const status = useQuery<RotationStatus>(api`/environments/${environment}/rotations?folder=${path}`, get, 10_000);
+  const { may } = useViewer();
   const empty = (
     <Empty icon="rotation" title="This secret has no rotation schedule">
       With a schedule, Holdfast generates new values and keeps the old one valid until its readers have moved on. A value that it
       generated can also be rotated without one.
-      <DialogButton label="Add schedule" icon="plus">
-        <ScheduleDialog environment={environment} target={path} />
-      </DialogButton>
-      <DialogButton label="Rotate now" about={path}>
-        <RotateDialog environment={environment} path={path} />
-      </DialogButton>
+      {may("governance", environment, path) && (
+        <DialogButton label="Add schedule" icon="plus">
+          <ScheduleDialog environment={environment} target={path} />
+        </DialogButton>
+      )}
+      {may("update", environment, path) && (
+        <DialogButton label="Rotate now" about={path}>
+          <RotateDialog environment={environment} path={path} />
+        </DialogButton>
+      )}
     </Empty>
   );
   return (

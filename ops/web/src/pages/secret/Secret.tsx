@@ -1,7 +1,8 @@
 import { api, ApiError, change, changes } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { History, Secret } from "../../api/types";
-import { DialogButton, FormDialog } from "../../components/Dialog";
+import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
+import { DialogButton } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Facts, Page, Tabs } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
@@ -21,7 +22,7 @@ import { SECRET_TYPES, WriteDialog } from "./WriteDialog";
 const TABS = ["Value", "Versions", "Readers", "Rotation", "Copies", "Access"];
 
 function MetadataDialog({ environment, secret }: { environment: string; secret: Secret }) {
-  async function submit(form: FormValues) {
+  async function submit(form: FormValues, propose?: Propose) {
     const before = {
       description: secret.description,
       owner: secret.owner,
@@ -42,11 +43,12 @@ function MetadataDialog({ environment, secret }: { environment: string; secret: 
           : form.text(name),
       ]),
     );
+    if (propose) return propose({ environment, items: [{ path: secret.path, metadata }] });
     await change("PUT", api`/environments/${environment}/metadata/${secret.path}`, metadata);
     return "Saved the details.";
   }
   return (
-    <FormDialog title="Edit details" submit="Save" environment={environment} onSubmit={submit}>
+    <ChangeDialog title="Edit details" submit="Save" environment={environment} onSubmit={submit}>
       <Field label="Description" name="description" initial={secret.description} />
       <Field label="Owner" name="owner" initial={secret.owner} />
       <Field
@@ -57,19 +59,22 @@ function MetadataDialog({ environment, secret }: { environment: string; secret: 
         hint="The type decides when a version is due for rotation."
       />
       <Field label="Tags" name="tags" initial={secret.tags.join(", ")} hint="Separate them with commas." />
-    </FormDialog>
+    </ChangeDialog>
   );
 }
 
 function Details({ environment, secret }: { environment: string; secret: Secret }) {
+  const { may } = useViewer();
   const custom = Object.entries(secret.custom).map(([name, value]) => `${name}=${value}`);
   return (
     <Card
       title="Details"
       actions={
-        <DialogButton label="Edit details">
-          <MetadataDialog environment={environment} secret={secret} />
-        </DialogButton>
+        may("metadata", environment, secret.path) && (
+          <DialogButton label="Edit details">
+            <MetadataDialog environment={environment} secret={secret} />
+          </DialogButton>
+        )
       }
     >
       <Facts
@@ -90,17 +95,17 @@ function Details({ environment, secret }: { environment: string; secret: Secret 
 
 function Actions({ history, ...place }: Place & { history?: History }) {
   const viewer = useViewer();
-  const may = (capability: string) => viewer.may(capability, place.environment);
+  const may = (capability: string) => viewer.may(capability, place.environment, place.path);
   const newest = history?.versions.find(({ version }) => version === history.secret.newest_version);
   const isLive = (newest?.state ?? "live") === "live";
   return (
     <>
-      {isLive && may("create") && may("delete") && (
+      {isLive && viewer.may("create", place.environment) && may("read") && may("delete") && (
         <DialogButton label="Rename or move">
           <MoveDialog {...place} />
         </DialogButton>
       )}
-      {isLive && (history || may("delete")) && (
+      {isLive && may("delete") && (
         <DialogButton label="Delete">
           <DeleteDialog {...place} version={newest?.version} />
         </DialogButton>
@@ -110,7 +115,7 @@ function Actions({ history, ...place }: Place & { history?: History }) {
           <DestroyDialog {...place} />
         </DialogButton>
       )}
-      {(history || may("update")) && (
+      {may("update") && (
         <DialogButton label="New version" kind="primary">
           <WriteDialog {...place} listed={newest} />
         </DialogButton>
@@ -208,7 +213,12 @@ export function SecretPage({ environment, path, tab }: Place & { tab: string }) 
     >
       {mayList ? (
         <>
-          <SecretTabs environment={environment} path={path} names={TABS} current={tab} />
+          <SecretTabs
+            environment={environment}
+            path={path}
+            names={TABS.filter((name) => name !== "Readers" || may("audit", environment))}
+            current={tab}
+          />
           {tab === "value" && <CopyNotices environment={environment} copies={copies.data} />}
           <Loaded query={history}>
             {(data) =>

@@ -1,6 +1,7 @@
 // Moving, deleting, destroying and sharing one secret.
 import { publicLink } from "../../api/address";
 import { api, call, change } from "../../api/client";
+import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
 import { CredentialDialog, FormDialog, openDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { dateTime } from "../../lib/format";
@@ -12,21 +13,28 @@ export interface Place {
 }
 
 export function MoveDialog({ environment, path }: Place) {
-  async function submit(form: FormValues) {
+  async function submit(form: FormValues, propose?: Propose) {
     const to = form
       .text("to")
       .replace(/\/$/, () => `/${path.split("/").at(-1)}`)
       .replace(/^\//, "");
+    if (propose) return propose({ environment, items: [{ path, move_to: to }] });
     // Not `change`: reloading this page would ask for the old path.
     await call("POST", api`/environments/${environment}/move`, { body: { from: path, to } });
     navigate(href(`secrets/${environment}/${to}`), { replace: true });
     return `Moved ${path} to ${to}.`;
   }
   return (
-    <FormDialog title={`Rename or move ${path}`} submit="Move" environment={environment} onSubmit={submit}>
+    <ChangeDialog
+      places={[{ environment, path }]}
+      title={`Rename or move ${path}`}
+      submit="Move"
+      environment={environment}
+      onSubmit={submit}
+    >
       <Field label="New path" name="to" initial={path} required hint="End with a slash to keep its name in another folder." />
       <p>All versions move with it. Programs no longer find it at the old path, and the policies of the new path apply.</p>
-    </FormDialog>
+    </ChangeDialog>
   );
 }
 
@@ -35,34 +43,47 @@ export function DeleteDialog({ environment, path, version }: Place & { version?:
   const url = api`/environments/${environment}/secrets/${path}` + queryString({ versions: version });
   const what = version ? `v${version}` : "the newest version";
   return (
-    <FormDialog
+    <ChangeDialog
+      places={[{ environment, path }]}
       title={`Delete ${path}?`}
       submit="Delete"
       environment={environment}
       isDangerous
-      onSubmit={() => change("DELETE", url).then(() => `Deleted ${what}.`)}
+      onSubmit={(_form, propose) =>
+        propose?.({ environment, items: [{ path, delete: { versions: version ? [version] : [] } }] }) ??
+        change("DELETE", url).then(() => `Deleted ${what}.`)
+      }
     >
       <p>Programs can no longer read {what}. It can be restored under Versions.</p>
-    </FormDialog>
+    </ChangeDialog>
   );
 }
 
 /** Without `version`, it destroys all versions. */
 export function DestroyDialog({ environment, path, version }: Place & { version?: number }) {
   const what = `${version ? `v${version}` : "all versions"} of ${path}`;
-  async function submit(form: FormValues) {
+  async function submit(form: FormValues, propose?: Propose) {
     if (form.text("path") !== path) throw new Error(`Type ${path} to confirm.`);
-    await change("POST", api`/environments/${environment}/destroy/${path}`, version ? { versions: [version] } : { all: true });
+    const destroy = version ? { versions: [version] } : { all: true };
+    if (propose) return propose({ environment, items: [{ path, destroy }] });
+    await change("POST", api`/environments/${environment}/destroy/${path}`, destroy);
     return `Destroyed ${what}.`;
   }
   return (
-    <FormDialog title={`Destroy ${what}?`} submit="Destroy" environment={environment} isDangerous onSubmit={submit}>
+    <ChangeDialog
+      places={[{ environment, path }]}
+      title={`Destroy ${what}?`}
+      submit="Destroy"
+      environment={environment}
+      isDangerous
+      onSubmit={submit}
+    >
       <p>
         The cluster deletes the value for good, but earlier backups contain it until they are pruned. The record that it existed
         stays.
       </p>
       <Field label="Type the path to confirm" name="path" required />
-    </FormDialog>
+    </ChangeDialog>
   );
 }
 

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { readSecret, type Source } from "../../api/client";
+import { useViewer } from "../../api/session";
 import type { Version } from "../../api/types";
 import { DialogButton, Mask } from "../../components/Dialog";
 import { Icon } from "../../components/Icon";
@@ -42,6 +43,7 @@ export function Revealed({ value, name }: { value: Value; name: string }) {
 /** The value is requested only by a click, and is dropped again. Without `version`, it is the newest. */
 export function ValueCard({ environment, path, version }: { environment: string; path: string; version?: Version }) {
   const [value, setValue] = useRevealed<Value>();
+  const mayRead = useViewer().may("read", environment, path);
   const action = useAction();
   const [source, setSource] = useState<Source | undefined>(undefined);
   async function read() {
@@ -90,7 +92,7 @@ export function ValueCard({ environment, path, version }: { environment: string;
     </>
   );
   return (
-    <Card title="Value" actions={actions}>
+    <Card title="Value" actions={mayRead && actions}>
       <div class="stack tight">
         <Problem error={action.error} />
         {source && <SourceNotice {...source} />}
@@ -109,9 +111,11 @@ export function ValueCard({ environment, path, version }: { environment: string;
               v{version.version}, written by {version.created_by} <Time at={version.created_at} />.{" "}
             </>
           )}
-          {value === undefined
-            ? "Revealing or copying is recorded in the audit log."
-            : `It is hidden again after ${REVEAL_MS / 1000} seconds.`}
+          {!mayRead
+            ? "None of your policies allows reading it."
+            : value === undefined
+              ? "Revealing or copying is recorded in the audit log."
+              : `It is hidden again after ${REVEAL_MS / 1000} seconds.`}
         </small>
       </div>
     </Card>

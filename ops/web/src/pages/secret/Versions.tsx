@@ -1,7 +1,9 @@
+import { needsApproval } from "../../api/change-requests";
 import { api, change, readValue } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { History, Version } from "../../api/types";
-import { ActionButton, CloseButton, Dialog, DialogButton, FormDialog } from "../../components/Dialog";
+import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
+import { ActionButton, CloseButton, Dialog, DialogButton, openDialog } from "../../components/Dialog";
 import { Field, formValues } from "../../components/Form";
 import { Card } from "../../components/Layout";
 import { Problem } from "../../components/Problem";
@@ -77,31 +79,53 @@ function DiffDialog({ environment, path, versions }: { environment: string; path
 
 export function Versions({ environment, history: { secret, versions } }: { environment: string; history: History }) {
   const { path, newest_version: newest } = secret;
-  const mayDestroy = useViewer().may("destroy", environment);
+  const viewer = useViewer();
+  const may = (capability: string) => viewer.may(capability, environment, path);
   const rows = versions.toSorted((a, b) => b.version - a.version);
   const live = rows.filter(({ state }) => state === "live").map(({ version }) => `v${version}`);
-  async function rollBack(version: number) {
+  async function rollBack(version: number, propose?: Propose) {
     const body = { to_version: version, expect: { version: newest } };
+    if (propose) return propose({ environment, items: [{ path, expect: body.expect, rollback_to: version }] });
     const saved = await change<{ version: number }>("POST", api`/environments/${environment}/rollback/${path}`, body);
     return `v${saved.version} now has the value of v${version}.`;
   }
+  async function restore(version: number, propose?: Propose) {
+    const undelete = { versions: [version] };
+    if (propose) return propose({ environment, items: [{ path, undelete }] });
+    await change("POST", api`/environments/${environment}/undelete/${path}`, undelete);
+    return `Restored v${version}.`;
+  }
+  const restoreOrAsk = (version: number) =>
+    restore(version).catch((error: unknown) => {
+      if (!needsApproval(error)) throw error;
+      openDialog(
+        <ChangeDialog
+          title={`Restore v${version}?`}
+          submit="Restore"
+          environment={environment}
+          places={[{ environment, path }]}
+          onSubmit={(_form, propose) => restore(version, propose)}
+        />,
+      );
+      return `Restoring v${version} needs approval.`;
+    });
   function actionsOf({ version, state }: Version) {
-    if (state === "deleted") {
-      const restore = () => change("POST", api`/environments/${environment}/undelete/${path}`, { versions: [version] });
-      return <ActionButton label="Restore" about={`v${version}`} run={() => restore().then(() => `Restored v${version}.`)} />;
-    }
+    if (state === "deleted")
+      return may("delete") && <ActionButton label="Restore" about={`v${version}`} run={() => restoreOrAsk(version)} />;
     return (
       state === "live" &&
-      version !== newest && (
+      version !== newest &&
+      may("update") && (
         <DialogButton label="Roll back" about={`to v${version}`}>
-          <FormDialog
+          <ChangeDialog
             title={`Roll back to v${version}?`}
             submit="Roll back"
             environment={environment}
-            onSubmit={() => rollBack(version)}
+            places={[{ environment, path }]}
+            onSubmit={(_form, propose) => rollBack(version, propose)}
           >
             <p>Its value is written as v{newest + 1}, which programs get from their next read on.</p>
-          </FormDialog>
+          </ChangeDialog>
         </DialogButton>
       )
     );
@@ -110,7 +134,8 @@ export function Versions({ environment, history: { secret, versions } }: { envir
     <Card
       title="Versions"
       actions={
-        live.length > 1 && (
+        live.length > 1 &&
+        may("read") && (
           <DialogButton label="Compare versions">
             <DiffDialog environment={environment} path={path} versions={live} />
           </DialogButton>
@@ -131,7 +156,7 @@ export function Versions({ environment, history: { secret, versions } }: { envir
           Actions: (row) => (
             <>
               {actionsOf(row)}
-              {mayDestroy && row.state !== "destroyed" && (
+              {may("destroy") && row.state !== "destroyed" && (
                 <DialogButton label="Destroy" about={`v${row.version}`}>
                   <DestroyDialog environment={environment} path={path} version={row.version} />
                 </DialogButton>

@@ -4,7 +4,7 @@ import { api, change, get, isConflict, readSecret } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { History, Version } from "../../api/types";
 import { warn } from "../../api/warnings";
-import { FormDialog } from "../../components/Dialog";
+import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Notice } from "../../components/Layout";
 import { Time } from "../../components/Text";
@@ -25,6 +25,8 @@ async function markGenerated(environment: string, path: string, version: number,
   );
 }
 
+type Patch = ReturnType<typeof patchOf>;
+
 interface Props {
   environment: string;
   /** For a new secret, the folder to suggest. */
@@ -44,6 +46,7 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
   });
   const [revealed, setRevealed] = useState<{ version: Version; fields: Fields } | undefined>(undefined);
   const [newer, setNewer] = useState<Version | undefined>(undefined);
+  const [typedPath, setTypedPath] = useState(path);
   const base = newer ?? revealed?.version ?? listed;
   const isLive = !isNew && (base?.state ?? "live") === "live";
   const mayHaveFields = isLive && (base?.structured ?? true);
@@ -57,7 +60,7 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
     else setDraft({ ...draft, form: "Fields", rows: toRows({ ...value, ...fromRows(draft.rows) }) });
   }
 
-  async function contents(form: FormValues): Promise<object> {
+  async function contents(form: FormValues): Promise<{ value: unknown } | Patch> {
     const file = form.file("file");
     if (file) return { value: await fileValue(file) };
     if (draft.form !== "Fields") return { value: draft.form === "JSON" ? parseObject(draft.json) : draft.text };
@@ -68,13 +71,23 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
     return patch;
   }
 
+  /** A request stores whole values, so a patch needs the other fields. */
+  async function patchedItem({ set, remove }: Patch) {
+    if (!may("read", environment, path))
+      throw new Error("Proposing single fields needs permission to read the others. Choose JSON, and enter the whole value.");
+    const { value, version } = await readSecret(environment, path, base?.version ?? 0);
+    if (typeof value === "string" || isBinary(value)) throw new Error("This secret has no fields. Choose Text or JSON.");
+    const fields = Object.entries({ ...value, ...set }).filter(([name]) => !remove.includes(name));
+    return { path, expect: { version: version.version }, put: { value: Object.fromEntries(fields) } };
+  }
+
   async function newestVersion(): Promise<Version | undefined> {
     if (!listed) return (await readSecret(environment, path, 0)).version;
     const { secret, versions } = await get<History>(api`/environments/${environment}/history/${path}`);
     return versions.find(({ version }) => version === secret.newest_version);
   }
 
-  async function submit(form: FormValues) {
+  async function submit(form: FormValues, propose?: Propose) {
     const target = isNew ? form.text("path") : path;
     // Metadata needs its own permission, so none is sent unless the user gave some.
     const given = Object.entries({
@@ -87,6 +100,10 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
       metadata: given.length > 0 ? Object.fromEntries(given) : undefined,
     };
     try {
+      if (propose) {
+        const { expect, ...put } = body;
+        return await propose({ environment, items: ["set" in body ? await patchedItem(body) : { path: target, expect, put }] });
+      }
       const url = api`/environments/${environment}/secrets/${target}`;
       const { version } = await change<{ version: number }>(isPatch ? "PATCH" : "PUT", url, body);
       if (draft.form === "Text" && draft.text === draft.generated)
@@ -103,17 +120,20 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
   }
 
   return (
-    <FormDialog
+    <ChangeDialog
       title={isNew ? `New secret in ${environment}` : `New version of ${path}`}
       submit={newer ? `Save on top of v${newer.version}` : "Save"}
       environment={environment}
+      places={[{ environment, path: typedPath }]}
       onSubmit={submit}
     >
-      {isNew && <Field label="Path" name="path" initial={path} placeholder="app/database-password" required />}
+      {isNew && (
+        <Field label="Path" name="path" initial={path} placeholder="app/database-password" required onText={setTypedPath} />
+      )}
       <ValueInput
         draft={draft}
         onChange={setDraft}
-        onReveal={isLive && !revealed && may("read", environment) ? reveal : undefined}
+        onReveal={isLive && !revealed && may("read", environment, path) ? reveal : undefined}
       />
       {isPatch && !revealed && <p class="muted">Enter the fields to change or add. All others are kept.</p>}
       {mayHaveFields && !isPatch && (
@@ -148,6 +168,6 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
           </a>
         </Notice>
       )}
-    </FormDialog>
+    </ChangeDialog>
   );
 }

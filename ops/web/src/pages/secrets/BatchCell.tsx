@@ -57,7 +57,7 @@ export function BatchCell({ title, environment, path, version, edit, onChange }:
     </button>
   );
   const startEmpty = () => onChange({ ...base, text: "" });
-  const mayRead = may("read", environment) && !action.error;
+  const mayRead = may("read", environment, path) && !action.error;
   return (
     <div class="stack tight" role="group" aria-label={about}>
       <div class="spread">
@@ -71,12 +71,12 @@ export function BatchCell({ title, environment, path, version, edit, onChange }:
         <div class="actions">
           {edit?.text === "" && !edit.before && button("Use fields", () => onChange({ ...base, rows: [fieldRow()] }))}
           {edit && button("Undo", () => onChange(undefined))}
-          {!edit && version === 0 && may("create", environment) && button("Add", startEmpty)}
+          {!edit && version === 0 && may("create", environment, path) && button("Add", startEmpty)}
           {!edit &&
             version > 0 &&
-            may("update", environment) &&
+            may("update", environment, path) &&
             (mayRead ? button("Edit", reveal) : button("Replace", startEmpty))}
-          {!edit && version > 0 && may("delete", environment) && button("Delete", () => onChange(base))}
+          {!edit && version > 0 && may("delete", environment, path) && button("Delete", () => onChange(base))}
         </div>
       </div>
       <Problem error={action.error} />

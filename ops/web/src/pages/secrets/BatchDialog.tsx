@@ -2,8 +2,8 @@
 import { useMemo, useRef, useState } from "preact/hooks";
 import { api, change, get, isConflict, readValue } from "../../api/client";
 import type { History } from "../../api/types";
-import { FormDialog } from "../../components/Dialog";
-import { Filter } from "../../components/Form";
+import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
+import { Filter, type FormValues } from "../../components/Form";
 import { Icon } from "../../components/Icon";
 import { count, isProduction, number } from "../../lib/format";
 import { isObject } from "../../lib/json";
@@ -32,6 +32,12 @@ function transact(edits: Edit[]): Promise<unknown> {
   // A transaction in one environment also works during an upgrade.
   if (first && !second) return change("POST", api`/environments/${first.environment}/transactions`, { items: first.items });
   return change("POST", "/transactions", { transactions });
+}
+
+function proposalOf(edits: Edit[]) {
+  const [environment, other] = new Set(edits.map((edit) => edit.environment));
+  if (other) throw new Error(`A request covers one environment. Undo the changes in ${environment} or in ${other}.`);
+  return { environment, items: edits.map(itemOf).map((item) => (item.delete ? { ...item, delete: {} } : item)) };
 }
 
 /** The edit on top of the newest version, if that is no longer the one that it is based on. */
@@ -84,11 +90,12 @@ export function BatchDialog({ environments, folder = "", list }: Props) {
   }
   const canAdd = /[^/]$/.test(newPath.trim());
 
-  async function submit() {
+  async function submit(_form: FormValues, propose?: Propose) {
     const empty = changed.find(({ before, text, rows }) => rows?.every(isBlank) || (before === undefined && text === ""));
     if (empty) throw new Error(`${empty.path} in ${empty.environment} has no value. Enter one, or choose Undo.`);
     if (changed.length === 0) throw new Error("Nothing was changed yet.");
     try {
+      if (propose) return await propose(proposalOf(changed));
       await transact(changed);
     } catch (error) {
       if (isConflict(error)) for (const edit of await Promise.all(changed.map(rebased))) if (edit) setEdit(edit, edit);
@@ -105,11 +112,12 @@ export function BatchDialog({ environments, folder = "", list }: Props) {
   };
 
   return (
-    <FormDialog
+    <ChangeDialog
       title={only ? `Edit secrets in ${only}` : "Edit secrets across environments"}
       submit={`Save ${count(changed.length, "change")}${changed.some(({ isOvertaken }) => isOvertaken) ? " on top of theirs" : ""}`}
       environment={only ?? open.map(({ environment }) => environment).find(isProduction)}
       hasChanges={changed.length > 0}
+      places={changed}
       onSubmit={submit}
     >
       <p class="muted">Either all changes are saved, or none. Edit reveals a value, which the audit log records.</p>
@@ -150,6 +158,6 @@ export function BatchDialog({ environments, folder = "", list }: Props) {
           Add secret
         </button>
       </div>
-    </FormDialog>
+    </ChangeDialog>
   );
 }

@@ -12,7 +12,7 @@ import { VirtualTable, type Columns } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
 import { count } from "../../lib/format";
 import { href } from "../../lib/router";
-import { PlanDialog } from "../approvals/Promotion";
+import { PlanButton } from "../approvals/Promotion";
 import { BatchDialog } from "./BatchDialog";
 import { loadListing, matcher, type Listing } from "./listing";
 
@@ -96,11 +96,7 @@ export function Compare() {
     <Page
       title="Compare environments"
       summary="Where each secret that you may list exists. To compare values without seeing them, request a promotion."
-      actions={
-        <DialogButton label="Request promotion" kind="primary">
-          <PlanDialog />
-        </DialogButton>
-      }
+      actions={<PlanButton />}
       command="holdfast diff staging production"
     >
       {environments.map((name) => (

@@ -1,7 +1,7 @@
 import { useRef, useState } from "preact/hooks";
 import { api, change } from "../../api/client";
 import { useViewer } from "../../api/session";
-import { FormDialog } from "../../components/Dialog";
+import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
 import { Checkbox, Field, formValues, type FormValues } from "../../components/Form";
 import { Tags } from "../../components/Text";
 import { count } from "../../lib/format";
@@ -49,17 +49,24 @@ export function ImportDialog({ environment, folder }: { environment: string; fol
     const secrets = form ? await read(formValues(form), existing).catch(() => []) : [];
     setPaths(secrets.map(({ path }) => path));
   }
-  async function submit(form: FormValues) {
+  async function submit(form: FormValues, propose?: Propose) {
     const expect = form.has("overwrite") ? undefined : { absent: true };
     const secrets = await read(form, await list());
     const comparable = secrets.filter(({ path, exists }) => exists && !expect && reads(environment, path));
     const unchanged = await unchangedAmong(environment, comparable);
     const items = secrets.filter((one) => !unchanged.includes(one)).map(({ path, value }) => ({ path, expect, put: { value } }));
+    if (items.length > 0 && propose) return propose({ environment, items });
     if (items.length > 0) await change("POST", api`/environments/${environment}/transactions`, { items });
     return `Imported ${count(items.length, "secret")}${unchanged.length > 0 ? `; ${unchanged.length} unchanged` : ""}.`;
   }
   return (
-    <FormDialog title={`Import into ${environment}`} submit="Import" environment={environment} onSubmit={submit}>
+    <ChangeDialog
+      title={`Import into ${environment}`}
+      submit="Import"
+      environment={environment}
+      places={paths.map((path) => ({ environment, path }))}
+      onSubmit={submit}
+    >
       <div class="stack" onInput={(event) => preview(event.currentTarget.closest("form"))}>
         <Field
           label="File"
@@ -76,6 +83,6 @@ export function ImportDialog({ environment, folder }: { environment: string; fol
           {count(paths.length, "secret")}: <Tags items={paths} />
         </p>
       )}
-    </FormDialog>
+    </ChangeDialog>
   );
 }

@@ -105,8 +105,6 @@ function Browser({ environment, folder }: { environment: string; folder: string 
 export function Secrets({ named, folder }: { named?: string; folder: string }) {
   const environment = useEnvironment(named);
   const { may, listsAll } = useViewer();
-  // The rules are only a hint, so a user who works in this environment can always try.
-  const offersWrites = mayWrite(may, environment) || may("list", environment);
   const actions = (
     <>
       {["read", "update", "audit"].some((capability) => may(capability, environment)) && !listsAll(environment) && (
@@ -119,12 +117,12 @@ export function Secrets({ named, folder }: { named?: string; folder: string }) {
           <DownloadDialog environment={environment} folder={folder} />
         </DialogButton>
       )}
-      {offersWrites && (
+      {mayWrite(may, environment) && (
         <DialogButton label="Import">
           <ImportDialog environment={environment} folder={folder} />
         </DialogButton>
       )}
-      {offersWrites && (
+      {may("create", environment) && (
         <DialogButton label="New secret" icon="plus" kind="primary">
           <WriteDialog environment={environment} path={folder} isNew />
         </DialogButton>

@@ -58,12 +58,15 @@ function RotateDialog({ environment, copy: { path, store } }: { environment: str
 
 function Action({ environment, copy }: { environment: string; copy: StoreCopy }) {
   const about = `${copy.path} in ${copy.store}`;
-  if (!useViewer().may("governance", environment)) return null;
+  const { may } = useViewer();
+  if (!may("governance", environment) || !may("update", environment, copy.path)) return null;
   if (copy.state === "drift")
     return (
-      <DialogButton label="Resolve" about={about}>
-        <ResolveDialog environment={environment} copy={copy} />
-      </DialogButton>
+      may("read", environment, copy.path) && (
+        <DialogButton label="Resolve" about={about}>
+          <ResolveDialog environment={environment} copy={copy} />
+        </DialogButton>
+      )
     );
   if (copy.direction === "push" || copy.state !== "synced" || copy.rotating) return null;
   return (

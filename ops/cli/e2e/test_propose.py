@@ -1,0 +1,66 @@
+"""`--propose` and `holdfast change`, as ops/docs/use/change-approval.md describes them."""
+
+from command_support import CommandCase
+from harness import shared_cluster
+
+ANA, BEN = "holdfast --token-file ana", "holdfast --token-file ben"
+
+
+class Propose(CommandCase):
+    def start_cluster(self):
+        return shared_cluster("propose")
+
+    def apply(self, request):
+        self.assertEqual(request["state"], "open")
+        shown = self.json(f"{BEN} change approve {request['id']}")
+        self.assertNotIn("planted", str(shown))
+        self.assertEqual(self.json(f"{ANA} change apply {request['id']}")["state"], "applied")
+
+    def test_every_command_that_changes_secrets_is_refused_and_can_be_proposed(self):
+        self.sh("holdfast policy put author --allow '*:pay/*:read,list,create,update,delete,destroy,metadata,governance'")
+        self.sh("holdfast policy put reviewer --allow '*:pay/*:approve'")
+        self.sh("holdfast token create ana --policy author --out ana; holdfast token create ben --policy reviewer --out ben")
+        self.write("value", "planted-one")
+        self.write("new.env", "A=planted-a\nlogin=skipped\n")
+        self.fails(3, "name of an environment", f"{ANA} change require prodution:pay/")
+        self.sh(f"{ANA} change require pay")
+        for command, expected in [
+            ("put pay/login user=@value old=@value", "put pay/login"),
+            ("put pay/login new=@value --patch --remove old", "put pay/login"),
+            ("import new.env --prefix pay/ --skip-existing", "put pay/A"),
+            ("secret create --name pay/B --value - < value", "put pay/B"),
+            ("edit pay/B", "put pay/B"),
+            ("rollback pay/B 1", "rollback pay/B"),
+            ("secret metadata pay/B --ttl 30d", "metadata pay/B"),
+            ("copy pay/login pay/copy", "put pay/copy"),
+            ("mv pay/copy pay/moved", "move pay/copy"),
+            ("rm pay/A pay/B --yes", "delete pay/A, delete pay/B"),
+            ("undelete -r pay/", "undelete pay/A, undelete pay/B"),
+            ("rm pay/A", "delete pay/A"),
+            ("undelete pay/A", "undelete pay/A"),
+            ("secret destroy pay/B --versions 2 --yes", "destroy pay/B"),
+        ]:
+            with self.subTest(command):
+                line = f"VISUAL='sed -i s/one/two/' {ANA} {command}"
+                self.fails(9 if "--skip-existing" in command else 6, "--propose", line)
+                request = self.json(f"{line} --propose --reason OPS-7")
+                items = ", ".join(f"{item['action']} {item['path']}" for item in request["items"])
+                self.assertEqual((items, request["reason"]), (expected, "OPS-7"))
+                self.apply(request)
+        self.assertEqual(self.json("holdfast get pay/moved")["value"], {"user": "planted-one", "new": "planted-one"})
+
+        first, stale = (self.json(f"{ANA} put pay/A --generate 20 --propose") for _ in range(2))
+        self.assertEqual([item["id"] for item in self.json(f"{BEN} approvals --mine")["items"]], [first["id"], stale["id"]])
+        self.sh(f"{BEN} change approve {stale['id']}")
+        self.apply(first)
+        self.fails(6, "propose it again", f"{ANA} change apply {stale['id']}")
+        self.sh(f"{ANA} change cancel {stale['id']}")
+
+        self.fails(6, "--propose", f"{ANA} change require pay/ --except ana")
+        weaker = self.json(f"{ANA} change require pay/ --except ana --propose")
+        self.sh(f"{BEN} change reject {weaker['id']} --reason no")
+        self.apply(self.json(f"{ANA} change rule delete pay/ --propose"))
+        self.assertEqual(self.json(f"{ANA} change rule list")["rules"], [])
+        self.assertEqual(self.json(f"{ANA} change list --open")["requests"], [])
+        notified = {alert["subject"] for alert in self.json("holdfast alert list")["alerts"] if alert["kind"] == "approval"}
+        self.assertEqual(notified, {f"change {request['id']}" for request in self.json(f"{ANA} change list")["requests"]})

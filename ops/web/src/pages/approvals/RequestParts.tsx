@@ -1,0 +1,84 @@
+// What the pages of promotions and change requests have in common.
+import type { ComponentChildren } from "preact";
+import type { ChangeItem } from "../../api/change-requests";
+import { change } from "../../api/client";
+import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
+import { Field } from "../../components/Form";
+import { People, type Names } from "../../components/Person";
+import { Tags } from "../../components/Text";
+
+interface ActionsProps {
+  noun: string;
+  url: string;
+  environment: string;
+  /** What the cluster would accept from this user. */
+  allowed: string[];
+  /** What applying does. */
+  effect: string;
+}
+
+export function RequestActions({ noun, url, environment, allowed, effect }: ActionsProps) {
+  const send = (verb: string, done: string, body?: object) =>
+    change("POST", `${url}/${verb}`, body).then(() => `${done} the ${noun}.`);
+  return (
+    <>
+      {allowed.includes("cancel") && <ActionButton label="Cancel the request" run={() => send("cancel", "Cancelled")} />}
+      {allowed.includes("reject") && !allowed.includes("cancel") && (
+        <DialogButton label="Reject">
+          <FormDialog
+            title={`Reject the ${noun}?`}
+            submit="Reject"
+            isDangerous
+            onSubmit={(form) => send("reject", "Rejected", { reason: form.text("reason") })}
+          >
+            <Field label="Reason" name="reason" />
+          </FormDialog>
+        </DialogButton>
+      )}
+      {allowed.includes("approve") && <ActionButton label="Approve" kind="primary" run={() => send("approve", "Approved")} />}
+      {allowed.includes("apply") && (
+        <DialogButton label="Apply" kind="primary">
+          <FormDialog
+            title={`Apply the ${noun}?`}
+            submit="Apply"
+            environment={environment}
+            onSubmit={() => send("apply", "Applied")}
+          >
+            <p class="sentence">{effect}</p>
+          </FormDialog>
+        </DialogButton>
+      )}
+    </>
+  );
+}
+
+export function Progress(request: { approved_by: string[]; approvals_needed: number; display_names: Names }) {
+  return (
+    <>
+      {request.approved_by.length} of {request.approvals_needed}
+      <small class="muted">
+        <People principals={request.approved_by} names={request.display_names} />
+      </small>
+    </>
+  );
+}
+
+type Difference = Pick<ChangeItem, "fields_added" | "fields_changed" | "fields_removed" | "warning">;
+
+/** `otherwise` is shown if no field is named. */
+export function ChangedFields({ item, otherwise }: { item: Difference; otherwise: ComponentChildren }) {
+  const lines = Object.entries({ Added: item.fields_added, Changed: item.fields_changed, Removed: item.fields_removed }).filter(
+    ([, fields]) => fields.length > 0,
+  );
+  return (
+    <div class="stack tight">
+      {lines.length === 0 && <span class="muted">{otherwise}</span>}
+      {lines.map(([verb, fields]) => (
+        <span key={verb}>
+          {verb}: <Tags items={fields} />
+        </span>
+      ))}
+      {item.warning && <small class="notice warn">{item.warning}</small>}
+    </div>
+  );
+}

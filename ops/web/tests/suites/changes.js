@@ -1,0 +1,145 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import http from "node:http";
+import { json } from "node:stream/consumers";
+import { Cluster, eventually, random } from "../support/cluster.js";
+import { cluster, scenario } from "../support/harness.js";
+import { startProvider } from "../support/oidc.js";
+import { inspect } from "../support/team.js";
+import { views } from "../support/views.js";
+
+const rule = (environment, path, capabilities, deny) => ({ environment, path, capabilities: capabilities.split(" "), deny });
+const actionsOf = (tab) => tab.page.locator(".page-header button").allInnerTexts();
+
+/** Returns a function that logs a person in through SSO, with these capabilities on production:payments/. */
+async function setUpSso(open) {
+  const claims = {};
+  await cluster.api("POST /v1/sys/auth/oidc", { type: "oidc" });
+  const provider = { oidc_discovery_url: await startProvider(claims), oidc_client_id: "holdfast", oidc_client_secret: random() };
+  await cluster.api("POST /v1/auth/oidc/config", { ...provider, default_role: "people" });
+  await cluster.api("POST /v1/auth/oidc/role/people", {
+    user_claim: "sub",
+    groups_claim: "groups",
+    allowed_redirect_uris: `${cluster.url()}/ui/`,
+  });
+  return async (name, capabilities, route) => {
+    await cluster.api(`PUT /policies/${name}`, { rules: [rule("production", "payments/*", capabilities)] });
+    await cluster.api(`PUT /groups/${name}`, { policies: [name], alias: { name, mount: "oidc" } });
+    Object.assign(claims, { sub: random(), name, email: `${name}@example.org`, email_verified: true, groups: [name] });
+    const tab = await open(null);
+    await tab.go(route);
+    await tab.click("SSO");
+    await tab.click("Continue to your provider");
+    await tab.page.locator(".sidebar").waitFor();
+    return tab;
+  };
+}
+
+async function addWebhookSink() {
+  const received = [];
+  const server = http.createServer(async (request, response) => {
+    received.push(await json(request));
+    response.end();
+  });
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  await cluster.api("PUT /alert-sinks/chat", { webhook: { url: `http://127.0.0.1:${server.address().port}/` } });
+  return received;
+}
+
+scenario(
+  "quick: changes: one SSO user proposes, and another is notified and approves",
+  async (open) => {
+    const picture = (tab, name) => process.env.WEB_SCREENSHOTS && inspect(tab, name);
+    const before = { account: "planted-account", key: "planted-old" };
+    await cluster.put("production", "payments/gateway", before);
+    await cluster.api("POST /environments/production/change-rules", { folder: "payments/", approvals: 1 });
+    const [logIn, notifications] = [await setUpSso(open), await addWebhookSink()];
+    const ana = await logIn("ana", "read list update", "secrets/production/payments/gateway");
+    await ana.click("New version");
+    await ana.sees("This change needs approval");
+    await ana.fill({ "Key 1": "key", "Value 1": "planted-new", Reason: "OPS-7: the gateway issued a new key" });
+    await picture(ana, "change-propose");
+    await ana.submit("Request approval");
+    await ana.sees("Waiting for another person's approval");
+    assert.deepEqual(await actionsOf(ana), ["Cancel the request"]);
+    await picture(ana, "change-waiting");
+
+    const { text, url, severity } = await eventually(() => notifications.find(({ kind }) => kind === "approval"));
+    assert.match(text, /^ana@example.org.*OPS-7/);
+    assert.deepEqual([severity, new URL(url).hash], ["note", new URL(ana.page.url()).hash]);
+    const ben = await logIn("ben", "approve", "approvals");
+    await picture(ben, "change-inbox");
+    await ben.page.getByRole("row", { name: "ana@example.org" }).getByRole("link").click();
+    await ben.row(/payments\/gateway.*Changed: key/);
+    assert.deepEqual(await actionsOf(ben), ["Reject", "Approve"]);
+    assert.doesNotMatch((await ben.page.content()) + text, /planted/);
+    await picture(ben, "change-review");
+    await ben.click("Approve");
+    await ben.sees("Its requester can apply it now");
+    assert.deepEqual(await cluster.read("production", "payments/gateway"), before);
+
+    await ana.page.reload();
+    await ana.click("Apply");
+    await ana.submit("Apply");
+    await ana.row(/v1 to v2/);
+    await picture(ana, "change-applied");
+    assert.deepEqual(await cluster.read("production", "payments/gateway"), { ...before, key: "planted-new" });
+  },
+  { start: () => Cluster.start(1, { 1: ["http.public_url=https://localhost"] }, { isEmpty: true }) },
+);
+
+scenario("changes: every dialog that changes a protected secret or its rule creates a request", async (open) => {
+  for (const value of ["one", "two", "three"]) await cluster.put("staging", "guarded/key", value);
+  await cluster.api("DELETE /environments/staging/secrets/guarded/key?versions=1");
+  const tab = await open();
+  await tab.go("approvals/rules");
+  await tab.click("Protect a folder");
+  await tab.page.getByLabel("Environment").selectOption("staging");
+  await tab.submit("Save", { Folder: "guarded", Approvals: "2" });
+  await tab.row(/staging guarded\/ 2/);
+  await inspect(tab, "change-rules");
+  const [secret, folder] = ["secrets/staging/guarded/key?tab=versions", "secrets/staging?folder=guarded/"];
+  for (const [route, steps, expected] of [
+    [secret, ["New version", { Value: "four" }], "changed"],
+    [secret, ["Delete"], "delete"],
+    [secret, ["Restore v1"], "undelete"],
+    [secret, ["Roll back to v2"], "rollback"],
+    [secret, ["Destroy v2", { "Type the path to confirm": "guarded/key" }], "destroy"],
+    [secret, ["Rename or move", { "New path": "elsewhere/key" }], "move"],
+    ["secrets/staging", ["New secret", { Path: "guarded/new", Value: "one" }], "new"],
+    [folder, ["Import", { "Or paste its text": "A=1\nB=2" }], "guarded/B"],
+    [folder, ["Edit several", "Delete guarded/key in staging"], "delete"],
+    ["approvals/rules", ["Edit staging:guarded/", { Approvals: "1" }, "Save"], "1 approval"],
+    ["approvals/rules", ["Remove staging:guarded/"], "no protection"],
+  ]) {
+    await tab.go(route);
+    for (const step of steps) await (typeof step === "string" ? tab.click(step) : tab.fill(step));
+    await tab.submit("Request approval", { Reason: "<b class=injected>why</b>" });
+    await tab.sees("<b class=injected>why</b>");
+    await tab.page.getByText(expected, { exact: true }).waitFor();
+    await tab.click("Cancel the request");
+    await tab.sees("Closed by");
+  }
+  await inspect(tab, "change-of-rule");
+  assert.equal(await cluster.read("staging", "guarded/key"), "three");
+});
+
+scenario("changes: no page offers an action to a person who may only look", async (open) => {
+  const writes = "read update delete destroy metadata";
+  const rules = [
+    rule("*", "*", "list"),
+    rule("production", "orders/data*", writes),
+    rule("production", "orders/database", writes, true),
+  ];
+  await cluster.api("PUT /policies/onlooker", { rules });
+  const tab = await open(null);
+  await tab.logIn({ Token: (await cluster.api("POST /tokens", { principal: "onlooker", policies: ["onlooker"] })).token });
+  const offered = new Set();
+  for (const route of new Set([...(await views(cluster)).map((view) => view[1]), "access/policies/onlooker"])) {
+    await tab.go(route);
+    for (const label of await tab.page.locator("main button:visible:not([aria-pressed])").allInnerTexts()) offered.add(label);
+  }
+  // These are for the paths that the deny rule leaves.
+  assert.deepEqual([...offered].filter((label) => !/^(|Try .*|Earlier|Later|Filter)$/.test(label)).sort(), ["Download .env", "Edit several", "Import"]);
+  assert.doesNotMatch(await tab.page.locator(".sidebar").innerText(), /Alerts|Audit log|Snapshots/);
+});
