@@ -5,7 +5,7 @@ import { json } from "node:stream/consumers";
 import { Cluster, eventually, random } from "../support/cluster.js";
 import { cluster, scenario } from "../support/harness.js";
 import { startProvider } from "../support/oidc.js";
-import { inspect } from "../support/team.js";
+import { inspect, newPassword } from "../support/team.js";
 import { views } from "../support/views.js";
 
 const rule = (environment, path, capabilities, deny) => ({ environment, path, capabilities: capabilities.split(" "), deny });
@@ -57,7 +57,7 @@ scenario(
     const ana = await logIn("ana", "read list update", "secrets/production/payments/gateway");
     await ana.click("New version");
     await ana.sees("This change needs approval");
-    await ana.fill({ "Key 1": "key", "Value 1": "planted-new", Reason: "OPS-7: the gateway issued a new key" });
+    await ana.fill({ "Key 1": "key", "Value of key": "planted-new", Reason: "OPS-7: the gateway issued a new key" });
     await picture(ana, "change-propose");
     await ana.submit("Request approval");
     await ana.sees("Waiting for another person's approval");
@@ -140,6 +140,47 @@ scenario("changes: no page offers an action to a person who may only look", asyn
     for (const label of await tab.page.locator("main button:visible:not([aria-pressed])").allInnerTexts()) offered.add(label);
   }
   // These are for the paths that the deny rule leaves.
-  assert.deepEqual([...offered].filter((label) => !/^(|Try .*|Earlier|Later|Filter)$/.test(label)).sort(), ["Download .env", "Edit several", "Import"]);
+  assert.deepEqual([...offered].filter((label) => !/^(|Try .*|Earlier|Later|Filter)$/.test(label)).sort(), [
+    "Download .env",
+    "Edit several",
+    "Import",
+  ]);
   assert.doesNotMatch(await tab.page.locator(".sidebar").innerText(), /Alerts|Audit log|Snapshots/);
+});
+
+scenario("changes: a user requests a policy for a limited time, and an administrator approves", async (open) => {
+  await cluster.api("PUT /policies/incident", { rules: [rule("production", "orders/*", "read")] });
+  await cluster.api("POST /users", {
+    name: "dana",
+    password: cluster.password,
+    grants: { policies: ["developer"], ttl_ms: 600_000 },
+  });
+  await cluster.api("POST /users", { name: "ada", password: cluster.password, grants: { policies: ["root"], ttl_ms: 600_000 } });
+  const [dana, ada] = [await open("dana"), await open("ada")];
+  await dana.go("approvals/changes");
+  await dana.click("Request policies");
+  await inspect(dana, "grant-propose");
+  await dana.submit("Request approval", { Policies: "incident", Duration: "4h", Reason: "INC-12" });
+  await ada.go("approvals");
+  await ada.page.getByRole("row", { name: "INC-12" }).getByRole("link").click();
+  await inspect(ada, "grant-review");
+  await ada.click("Approve");
+  await ada.click("Apply");
+  await ada.submit("Apply");
+  await cluster.api("GET /environments/production/secrets/orders/database", undefined, { token: await cluster.logIn("dana") });
+
+  await ada.go("access/users");
+  await ada.click("Reset dana");
+  await ada.submit("Create link");
+  const link = await ada.credential();
+  const again = await open(null);
+  await again.page.goto(link);
+  await again.page.getByLabel("Set up a second factor").uncheck();
+  await again.fill(newPassword(random()));
+  await again.click("Save and log in");
+  await again.sees("Logged in as dana");
+  await again.go("approvals/changes");
+  await again.click("Request confirmation");
+  await again.submit("Request approval");
+  await again.sees("Waiting for another person's approval");
 });

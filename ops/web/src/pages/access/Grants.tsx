@@ -30,7 +30,12 @@ export function GrantFields({ held }: { held?: Held }) {
   return (
     <div class="fields">
       <Field label="Roles" name="roles" initial={held?.roles.join(", ")} hint="Separate names with commas." />
-      <Field label="Policies" name="policies" initial={held?.policies.join(", ")} hint="You can grant only what you hold." />
+      <Field
+        label="Policies"
+        name="policies"
+        initial={held?.policies.join(", ")}
+        hint="Request those that you may not grant under Approvals."
+      />
     </div>
   );
 }

@@ -8,12 +8,13 @@ import { Badge, Message, Time } from "../../components/Text";
 import { bytes, count, shell } from "../../lib/format";
 import { usePolled, useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
+import { AdminRequestButtons } from "./AdminRequests";
 import { ChangedFields, Progress, RequestActions } from "./RequestParts";
 
 export function ChangeRequests() {
   const query = useQuery<{ requests: ChangeRequest[] }>("/changes");
   return (
-    <Card title="Change requests">
+    <Card title="Change requests" actions={<AdminRequestButtons />}>
       <Loaded query={query}>
         {({ requests }) => (
           <Table

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import type { ChangeItem } from "../../api/change-requests";
 import { change } from "../../api/client";
+import { reloadViewer } from "../../api/session";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
 import { Field } from "../../components/Form";
 import { People, type Names } from "../../components/Person";
@@ -20,6 +21,12 @@ interface ActionsProps {
 export function RequestActions({ noun, url, environment, allowed, effect }: ActionsProps) {
   const send = (verb: string, done: string, body?: object) =>
     change("POST", `${url}/${verb}`, body).then(() => `${done} the ${noun}.`);
+  async function apply() {
+    const confirmation = await send("apply", "Applied");
+    // A request without an environment may have changed the user's own permissions. It is applied even if this fails.
+    if (!environment) await reloadViewer().catch(() => undefined);
+    return confirmation;
+  }
   return (
     <>
       {allowed.includes("cancel") && <ActionButton label="Cancel the request" run={() => send("cancel", "Cancelled")} />}
@@ -38,12 +45,7 @@ export function RequestActions({ noun, url, environment, allowed, effect }: Acti
       {allowed.includes("approve") && <ActionButton label="Approve" kind="primary" run={() => send("approve", "Approved")} />}
       {allowed.includes("apply") && (
         <DialogButton label="Apply" kind="primary">
-          <FormDialog
-            title={`Apply the ${noun}?`}
-            submit="Apply"
-            environment={environment}
-            onSubmit={() => send("apply", "Applied")}
-          >
+          <FormDialog title={`Apply the ${noun}?`} submit="Apply" environment={environment} onSubmit={apply}>
             <p class="sentence">{effect}</p>
           </FormDialog>
         </DialogButton>

@@ -1,0 +1,74 @@
+// Requests for administration that the user may not do alone.
+import { useState } from "preact/hooks";
+import { propose } from "../../api/change-requests";
+import { useViewer } from "../../api/session";
+import { ReasonField } from "../../components/ChangeDialog";
+import { DialogButton, FormDialog } from "../../components/Dialog";
+import { Checkbox, Field, type FormValues } from "../../components/Form";
+
+interface Props {
+  /** The caller's name, if they log in with a password. */
+  user?: string;
+  managesOthers: boolean;
+}
+
+function GrantDialog({ user, managesOthers }: Props) {
+  const [isDelegation, setDelegation] = useState(false);
+  function submit(form: FormValues) {
+    const grant = { grantee: form.text("grantee"), policies: form.list("policies") };
+    const admin = isDelegation ? { delegate: grant } : { grant: { ...grant, ttl_ms: form.duration("ttl") } };
+    return propose({ admin }, form.text("reason"));
+  }
+  return (
+    <FormDialog title="Request policies" submit="Request approval" onSubmit={submit}>
+      <Field label="Policies" name="policies" required hint="Separate names with commas." />
+      <Field
+        label="For"
+        name="grantee"
+        initial={user && `user/${user}`}
+        required
+        hint="Such as user/ana, entity/ana, group/payments or machine/billing."
+      />
+      {managesOthers && (
+        <Checkbox checked={isDelegation} onChange={setDelegation}>
+          Let me create it and issue its credentials, for one day
+        </Checkbox>
+      )}
+      {!isDelegation && <Field label="Duration" name="ttl" placeholder="4h" hint="Empty means permanently." />}
+      <ReasonField />
+    </FormDialog>
+  );
+}
+
+function ConfirmDialog({ user, managesOthers }: Props) {
+  const submit = (form: FormValues) => propose({ admin: { confirm: { name: form.text("name") || user } } }, form.text("reason"));
+  return (
+    <FormDialog title="Request confirmation of a user" submit="Request approval" onSubmit={submit}>
+      <p>
+        A user and the person who invited or reset them cannot approve for each other until someone else confirms that they are
+        two people.
+      </p>
+      {managesOthers && <Field label="User" name="name" required />}
+      <ReasonField />
+    </FormDialog>
+  );
+}
+
+export function AdminRequestButtons() {
+  const { token, may } = useViewer();
+  const props = { user: token.login === "password" ? token.principal : undefined, managesOthers: may("identities") };
+  return (
+    <>
+      {(props.user || props.managesOthers) && (
+        <DialogButton label="Request confirmation">
+          <ConfirmDialog {...props} />
+        </DialogButton>
+      )}
+      {(props.user || props.managesOthers || token.display_name) && (
+        <DialogButton label="Request policies">
+          <GrantDialog {...props} />
+        </DialogButton>
+      )}
+    </>
+  );
+}
