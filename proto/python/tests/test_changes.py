@@ -13,7 +13,7 @@ def test_a_protected_folder_changes_only_through_approved_requests(connect, root
         return connect(login=holdfast.PasswordLogin(name, PASSWORD))
 
     ana, ben = person("ana", "read", "create", "update", "delete", "destroy", "governance"), person("ben", "approve").changes
-    for name in "abcdef":
+    for name in "abcdefg":
         root.put(f"pay/{name}", {"key": "old"})
     root.delete("pay/c")
     assert [ana.changes.require("pay/")] == ana.changes.rules()
@@ -28,13 +28,14 @@ def test_a_protected_folder_changes_only_through_approved_requests(connect, root
 
     request = ana.changes.propose(
         {"pay/a": {"key": "new"}},
+        patch={"pay/g": {"more": 1}},
         delete=["pay/b"],
         undelete=["pay/c"],
         rollback={"pay/d": 1},
         move={"pay/e": "pay/moved"},
         destroy={"pay/f": [1]},
     )
-    assert [item.action for item in request.items] == ["put", "delete", "undelete", "rollback", "move", "destroy"]
+    assert [item.action for item in request.items] == ["put", "patch", "delete", "undelete", "rollback", "move", "destroy"]
     assert (request.actions, ben.get(request.id).items[0].fields_changed) == (["cancel"], ["key"])
     assert ben.approve(request.id).state == "approved"
     assert ana.get("pay/a").version == 1

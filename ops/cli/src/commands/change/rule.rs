@@ -19,16 +19,19 @@ use crate::{
 #[command(after_help = "Examples:
   holdfast change require production:payments/ --approvals 2
 
-This replaces the folder's rule. Weakening it needs --propose.")]
+An existing rule keeps what you leave out. Weakening it needs --propose.")]
 pub(crate) struct Require {
     /// A folder or an environment.
     folder: String,
-    /// How many other people must approve.
-    #[arg(long, value_name = "COUNT", default_value_t = 1)]
-    approvals: u32,
+    /// How many other people must approve (new rules: 1).
+    #[arg(long, value_name = "COUNT")]
+    approvals: Option<u32>,
     /// Exempt a principal, schedule:TARGET or route:NAME.
     #[arg(long, alias = "except", value_name = "NAME")]
     exclude: Vec<String>,
+    /// Remove an exception.
+    #[arg(long, value_name = "NAME")]
+    remove_exclude: Vec<String>,
     #[command(flatten)]
     proposal: Proposal,
 }
@@ -51,7 +54,17 @@ pub(crate) enum Command {
 impl Require {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
         let location = folder_named(session, client, &self.folder).await?;
-        let (Location { environment, path: folder }, approvals, exceptions) = (location.clone(), self.approvals, self.exclude);
+        let Location { environment, path: folder } = location.clone();
+        let listed = client.changes().list_rules(v1::ListChangeRulesRequest { environment: environment.clone() }).await;
+        let rules = listed.doing(|| format!("read the rule of {location}"))?.rules;
+        let current = rules.into_iter().find(|rule| rule.folder == folder).unwrap_or_default();
+        if let Some(unknown) = self.remove_exclude.iter().find(|name| !current.exceptions.contains(*name)) {
+            let why = format!("the rule of {location} has no such exception");
+            return Err(Failure::usage(format!("cannot remove {unknown}"), why, "`holdfast change rule list` shows them"));
+        }
+        let approvals = self.approvals.unwrap_or(current.approvals.max(1));
+        let mut exceptions = [current.exceptions, self.exclude].concat();
+        exceptions.retain(|name| !self.remove_exclude.contains(name));
         if self.proposal.propose {
             let rule = Some(v1::ProposedRule { folder, approvals, exceptions, remove: false });
             return self

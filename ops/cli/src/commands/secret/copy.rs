@@ -9,7 +9,13 @@ use proto_client::{Client, v1};
 use self::plan::{Plan, Verb};
 use super::wrote;
 use crate::{
-    commands::{change::Proposal, expectation, located, location::Location, permissions::may, with_environment},
+    commands::{
+        change::{Proposal, item},
+        expectation, located,
+        location::Location,
+        permissions::may,
+        with_environment,
+    },
     exit::{Doing, Exit, Failure},
     numbers,
     secret_path::relative,
@@ -83,13 +89,13 @@ impl Copy {
             let why = "a copy to another environment is a promotion, which requests its approvals itself";
             return Err(Failure::usage("cannot use --propose", why, "omit it, or use `holdfast promote plan`"));
         }
-        if !(from.is_folder() || is_promotion || proposal.propose || self.overwrite || self.skip_existing || self.paths.dry_run) {
-            let outcome = one(session, &client, Verb::Copy, (&from, &to), self.if_version).await;
+        if !(from.is_folder() || is_promotion || self.overwrite || self.skip_existing || self.paths.dry_run) {
+            let outcome = one(session, &client, Verb::Copy, (&from, &to), self.if_version, proposal).await;
             self.paths.warn_of_environment(session, &client, &from).await;
             return outcome;
         }
         if self.if_version.is_some() {
-            let why = "it applies to one secret within one environment, without --propose";
+            let why = "it applies to one secret within one environment";
             return Err(Failure::usage("cannot use --if-version", why, "use --overwrite"));
         }
         let mut plan = Plan::new(&client, Verb::Copy, from, to).await?;
@@ -119,8 +125,8 @@ impl Move {
             let next = "copy it with `holdfast copy` or `holdfast promote plan`, then delete the original";
             return Err(Failure::usage("a secret cannot be moved to another environment", why, next));
         }
-        if !from.is_folder() && !self.paths.dry_run && !self.paths.proposal.propose {
-            let outcome = one(session, &client, Verb::Move, (&from, &to), None).await;
+        if !from.is_folder() && !self.paths.dry_run {
+            let outcome = one(session, &client, Verb::Move, (&from, &to), None, &self.paths.proposal).await;
             self.paths.warn_of_environment(session, &client, &from).await;
             return outcome;
         }
@@ -190,7 +196,12 @@ async fn one(
     verb: Verb,
     (from, to): (&Location, &Location),
     if_version: Option<u64>,
+    proposal: &Proposal,
 ) -> Result<(), Failure> {
+    if proposal.propose {
+        let items = vec![proposed(verb, &from.path, &to.path, if_version)];
+        return proposal.submit_items(session, client, &from.environment, items).await;
+    }
     let (environment, expect) = (from.environment.clone(), expectation(if_version));
     let failure =
         match send(client, verb, v1::CopyRequest { environment, from: from.path.clone(), to: to.path.clone(), expect }).await {
@@ -206,6 +217,13 @@ async fn one(
     let is_folder = may(client, &from.environment, &from.join("/any"), "list").await.unwrap_or(false)
         && from.means_folder(client).await.unwrap_or(false);
     Err(if is_folder { failure.next(format!("{} is a folder: add -r", from.path)) } else { failure })
+}
+
+fn proposed(verb: Verb, from: &str, to: &str, target_version: Option<u64>) -> v1::ProposedItem {
+    match verb {
+        Verb::Copy => item(to, expectation(target_version), v1::proposed_item::Change::CopyFrom(from.to_owned())),
+        Verb::Move => item(from, None, v1::proposed_item::Change::MoveTo(to.to_owned())),
+    }
 }
 
 async fn send(client: &Client, verb: Verb, request: v1::CopyRequest) -> Result<v1::PutResponse, Failure> {

@@ -2,13 +2,12 @@
 
 use clap::Args;
 use proto_client::{Client, v1};
-use zeroize::Zeroizing;
 
 use super::{Expect, metadata::Changes, wrote};
 use crate::{
     commands::{
-        change::{Proposal, put_item},
-        expectation, located,
+        change::{Proposal, item, put_item},
+        located,
     },
     exit::{Doing, Failure},
     input::{self, Generate},
@@ -69,7 +68,8 @@ impl Put {
         let place = (environment.clone(), path.clone());
         if self.proposal.propose {
             let item = if self.patch {
-                self.proposed_patch(session, &client, place).await?
+                let patch = v1::ProposedPatch { set: Some(self.fields_to_set(session)?), remove: self.remove.clone() };
+                item(&path, self.expect.message(), v1::proposed_item::Change::Patch(patch))
             } else {
                 put_item(&path, self.expect.message(), &self.value(session)?, self.metadata.message())
             };
@@ -129,25 +129,6 @@ impl Put {
         let set = Some(self.fields_to_set(session)?);
         let request = v1::PatchRequest { environment, path, set, remove: self.remove.clone(), expect: self.expect.message() };
         client.secrets().patch(request).await.doing(|| format!("patch {}", self.path))
-    }
-
-    /// A request stores whole values, so this reads the other fields.
-    async fn proposed_patch(
-        &self,
-        session: &Session,
-        client: &Client,
-        (environment, path): (String, String),
-    ) -> Result<v1::ProposedItem, Failure> {
-        let set = self.fields_to_set(session)?;
-        let current = client.secrets().get(v1::GetRequest { environment, path: path.clone(), version: 0 }).await;
-        let current = current.doing(|| format!("read the fields of {path} that the patch keeps"))?;
-        let Plain::Fields(mut fields) = Plain::from(current.value) else {
-            return Err(Failure::usage(format!("cannot patch {path}"), "it has no fields", "omit --patch to replace the value"));
-        };
-        fields.extend(set.json.into_iter().map(|(name, json)| (name, Zeroizing::new(json))));
-        fields.retain(|name, _| !self.remove.contains(name));
-        let expect = expectation(self.expect.if_version.or(current.version.map(|read| read.version)));
-        Ok(put_item(&path, expect, &Plain::Fields(fields), None))
     }
 
     fn fields_to_set(&self, session: &Session) -> Result<v1::Fields, Failure> {

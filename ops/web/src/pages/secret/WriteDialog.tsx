@@ -25,8 +25,6 @@ async function markGenerated(environment: string, path: string, version: number,
   );
 }
 
-type Patch = ReturnType<typeof patchOf>;
-
 interface Props {
   environment: string;
   /** For a new secret, the folder to suggest. */
@@ -60,7 +58,7 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
     else setDraft({ ...draft, form: "Fields", rows: toRows({ ...value, ...fromRows(draft.rows) }) });
   }
 
-  async function contents(form: FormValues): Promise<{ value: unknown } | Patch> {
+  async function contents(form: FormValues): Promise<object> {
     const file = form.file("file");
     if (file) return { value: await fileValue(file) };
     if (draft.form !== "Fields") return { value: draft.form === "JSON" ? parseObject(draft.json) : draft.text };
@@ -69,16 +67,6 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
     const patch = patchOf(revealed?.fields ?? {}, fromRows(draft.rows));
     if (Object.keys(patch.set).length + patch.remove.length === 0) throw new Error("No field was changed.");
     return patch;
-  }
-
-  /** A request stores whole values, so a patch needs the other fields. */
-  async function patchedItem({ set, remove }: Patch) {
-    if (!may("read", environment, path))
-      throw new Error("Proposing single fields needs permission to read the others. Choose JSON, and enter the whole value.");
-    const { value, version } = await readSecret(environment, path, base?.version ?? 0);
-    if (typeof value === "string" || isBinary(value)) throw new Error("This secret has no fields. Choose Text or JSON.");
-    const fields = Object.entries({ ...value, ...set }).filter(([name]) => !remove.includes(name));
-    return { path, expect: { version: version.version }, put: { value: Object.fromEntries(fields) } };
   }
 
   async function newestVersion(): Promise<Version | undefined> {
@@ -101,8 +89,8 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
     };
     try {
       if (propose) {
-        const { expect, ...put } = body;
-        return await propose({ environment, items: ["set" in body ? await patchedItem(body) : { path: target, expect, put }] });
+        const { expect, ...content } = body;
+        return await propose({ environment, items: [{ path: target, expect, [isPatch ? "patch" : "put"]: content }] });
       }
       const url = api`/environments/${environment}/secrets/${target}`;
       const { version } = await change<{ version: number }>(isPatch ? "PATCH" : "PUT", url, body);

@@ -2,6 +2,7 @@
 
 import builtins
 from collections.abc import Iterable, Mapping
+from typing import Any
 
 from .. import _wire
 from .._cache import Cache
@@ -23,6 +24,7 @@ class AsyncChanges:
         self,
         put: Mapping[str, Value] | None = None,
         *,
+        patch: Mapping[str, Mapping[str, Any]] | None = None,
         delete: Iterable[str] = (),
         undelete: Iterable[str] = (),
         rollback: Mapping[str, int] | None = None,
@@ -37,6 +39,7 @@ class AsyncChanges:
         `if_versions` names the versions that the changes are based on.
         """
         items: list[Json] = [{"path": path, "put": {"value": encode(value)}} for path, value in (put or {}).items()]
+        items += [{"path": path, "patch": {"set": dict(fields)}} for path, fields in (patch or {}).items()]
         items += [{"path": path, "delete": {}} for path in _wire.strings(delete, "delete")]
         items += [{"path": path, "undelete": {}} for path in _wire.strings(undelete, "undelete")]
         items += [{"path": path, "rollback_to": version} for path, version in (rollback or {}).items()]

@@ -1,22 +1,11 @@
 //! The secrets that a copy or a move covers. Conflicts and permissions are checked before the first change.
 
 use futures::{StreamExt, stream};
-use proto_client::{
-    Client,
-    v1::{self, expectation::Kind, proposed_item::Change},
-};
+use proto_client::{Client, v1};
 use serde_json::json;
 
 use crate::{
-    commands::{
-        bulk,
-        change::{self, Proposal},
-        expectation,
-        location::Location,
-        permissions::may_each,
-        secret::partial,
-        secrets,
-    },
+    commands::{bulk, change::Proposal, expectation, location::Location, permissions::may_each, secret::partial, secrets},
     exit::{Exit, Failure},
     output::table,
     settings::Session,
@@ -165,22 +154,13 @@ impl Plan {
             .map_err(|failure| failure.next("fix that, and run the same command again for the remaining secrets"))
     }
 
-    /// One request for all of it. A copy is proposed as a write of the source's value.
+    /// One request for all of it.
     pub(super) async fn propose(&self, session: &Session, client: &Client, proposal: &Proposal) -> Result<(), Failure> {
-        let environment = &self.from.environment;
-        if self.verb == Verb::Move {
-            let moves = self.items.iter().map(|item| change::item(&item.source.path, None, Change::MoveTo(item.to.clone())));
-            let moves: Vec<_> = moves.collect();
-            return proposal.submit_items(session, client, environment, moves).await;
+        let mut items = Vec::new();
+        for Item { source, to, existing } in &self.items {
+            items.push(super::proposed(self.verb, &source.path, to, existing.as_ref().map(|secret| secret.newest_version)));
         }
-        let sources: Vec<_> = self.items.iter().map(|item| bulk::listed_version(&item.source)).collect();
-        let mut writes = Vec::new();
-        for (item, value) in self.items.iter().zip(bulk::read(session, client, environment, &sources).await?) {
-            let kind = item.existing.as_ref().map_or(Kind::Absent(true), |secret| Kind::Version(secret.newest_version));
-            writes.push(change::put_item(&item.to, Some(v1::Expectation { kind: Some(kind) }), &value?, None));
-        }
-        session.out.note("a proposed copy has the value of its source, but not its metadata");
-        proposal.submit_items(session, client, environment, writes).await
+        proposal.submit_items(session, client, &self.from.environment, items).await
     }
 
     pub(super) fn report(&self, session: &Session, dry_run: bool) -> Result<(), Failure> {
