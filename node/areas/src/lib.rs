@@ -6,6 +6,7 @@
 //! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-doors`.
 
 mod access;
+mod administration;
 mod audit_streams;
 mod branches;
 mod break_glass;
@@ -54,6 +55,7 @@ const FEATURES: &[Registration] = &[
     register::<seals::Seals>(),
     register::<entities::Entities>(),
     register::<offboarding::Offboarding>(),
+    register::<administration::Administration>(),
     register::<exposures::Exposures>(),
     register::<changes::Changes>(),
     register::<access::AccessInventory>(),

@@ -9,6 +9,8 @@ mod plumbing;
 #[macro_use]
 mod acl;
 #[macro_use]
+mod administration;
+#[macro_use]
 mod audit_streams;
 #[macro_use]
 mod break_glass;
@@ -66,7 +68,7 @@ pub use kinds::{
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes administration]
 
     // A row is `Variant = number "name" Capability Effect GrantClass Flag…`. `operation/effect.rs` explains the last three.
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or

@@ -108,7 +108,7 @@ class Proofs(Case):
 
         report, page = json.loads(self.read("report/report.json")), self.read("report/report.html")
         self.assertEqual(
-            [control["id"] for control in report["controls"]], ["CC6.1", "CC6.2", "CC6.3", "CC6.6", "CC6.7", "CC7.2"]
+            [control["id"] for control in report["controls"]], ["CC6.1", "CC6.2", "CC6.3", "CC6.6", "CC6.7", "CC7.2", "CC8.1"]
         )
         last = report["checkpoint"]["last"]
         self.assertEqual(report["totals"]["records"], last)

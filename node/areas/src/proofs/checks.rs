@@ -16,7 +16,7 @@ use proto_time::duration;
 use std::ops::Range;
 
 /// `SummarizeResponse.checks_version`.
-pub(super) const VERSION: u32 = 1;
+pub(super) const VERSION: u32 = 2;
 const FAILURES_MAX: usize = 20;
 /// PCI DSS 8.3.4.
 const LOCKOUT_MS_MIN: u64 = 30 * 60 * 1000;

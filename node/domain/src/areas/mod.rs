@@ -5,6 +5,7 @@
 //! were released with places of their own.
 
 pub mod acl;
+pub mod administration;
 pub mod archive;
 pub mod audit_streams;
 pub mod break_glass;
@@ -61,6 +62,7 @@ macro_rules! each_area {
             People people: people::People;
             Exposures exposures: exposures::Exposures;
             Changes changes: changes::Changes;
+            Administration administration: administration::Administration;
         }
     };
 }

@@ -166,6 +166,7 @@ impl Dependents<'_> {
             | AreaRow::Archive(_)
             | AreaRow::Entities(_)
             | AreaRow::Proofs(_)
+            | AreaRow::Administration(_)
             | AreaRow::Credentials(_)
             | AreaRow::Lockout(_)
             | AreaRow::Exposures(_)

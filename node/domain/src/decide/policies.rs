@@ -3,9 +3,11 @@
 //! Writing policies must not amount to writing one's own. Whoever does not hold root neither writes nor deletes a policy or role
 //! that his own token holds, one that it made or that made it, or any other in his hands (`two_people`); he puts root into no role;
 //! and a role is given on by a token that names it, whatever the role gives. It takes two.
+//! The exceptions, for approved requests and for callers who already have every capability, are in `areas/administration`.
 
 use super::two_people::{logins, next_login};
 use super::{Answer, Decided, Desk};
+use crate::areas::administration::Grantee;
 use crate::event::Event;
 use crate::identity::Grants;
 use crate::ids::{PolicyName, PrincipalName, RoleName};
@@ -19,6 +21,10 @@ use crate::state::acl::Delegation;
 use crate::token::Token;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The flags of `holdfast policy grant` that a refusal names: to add a policy, and to create a grantee or let someone use it.
+pub(super) const PROPOSE: &str = "--propose";
+pub(super) const DELEGATE: &str = "--delegate --propose";
 
 impl Desk<'_> {
     pub(super) fn put_policy(&self, name: PolicyName, rules: Vec<Rule>) -> Decided {
@@ -127,18 +133,20 @@ impl Desk<'_> {
     /// # Errors
     /// When he does not hold one, when one is not there, or when there are none or too many.
     pub(crate) fn check_grants(&self, policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {
-        let (root, may_grant) = (self.holds_root(), self.grantable());
-        for policy in policies {
-            if !root && !may_grant(policy) {
-                return Err(self.may_not_grant("policy", policy.as_str()));
-            }
-            if !self.state.policies.contains_key(policy) {
-                return Err(Rejection::not_found("policy", policy));
-            }
+        self.check_grants_to(None, policies, roles, PROPOSE)
+    }
+
+    /// As `check_grants`, where an approved delegation for the grantee applies too. A refusal advises `flags`.
+    pub(super) fn check_grants_to(&self, to: Option<&Grantee>, policies: &[PolicyName], roles: &[RoleName], flags: &str) -> Result<(), Rejection> {
+        self.check_grantable(to, policies, flags)?;
+        if let Some(unknown) = policies.iter().find(|policy| !self.state.policies.contains_key(*policy)) {
+            return Err(Rejection::not_found("policy", unknown));
         }
+        let gives_root = |name: &RoleName| self.state.role(name).is_some_and(|role| role.policies.iter().any(|policy| policy.as_str() == ROOT));
         for role in roles {
             // By name: what a role gives today is no right to what it will give tomorrow.
-            if !root && !self.token.roles.contains(role) {
+            let may_grant = self.holds_root() || self.token.roles.contains(role) || (self.state.is_unrestricted(self.token) && !gives_root(role));
+            if !may_grant {
                 return Err(self.may_not_grant("role", role.as_str()));
             }
             if !self.state.roles.contains_key(role) {
@@ -149,6 +157,24 @@ impl Desk<'_> {
         self.check_denials_stay(policies, roles, &BTreeSet::new())
     }
 
+    fn check_grantable(&self, to: Option<&Grantee>, policies: &[PolicyName], flags: &str) -> Result<(), Rejection> {
+        if self.holds_root() {
+            return Ok(());
+        }
+        let may_grant = self.grantable();
+        let mut missing: Vec<&PolicyName> = policies.iter().filter(|policy| !may_grant(policy) && !to.is_some_and(|to| self.is_delegated(to, policy))).collect();
+        if !missing.is_empty() && self.state.is_unrestricted(self.token) {
+            missing.retain(|policy| policy.as_str() == ROOT);
+        }
+        let Some(first) = missing.first() else { return Ok(()) };
+        let denial = if self.holds_policy(first) {
+            self.may_not_grant_because("policy", first.as_str(), "a policy that is held for a limited time cannot be passed on".into())
+        } else {
+            self.may_not_grant("policy", first.as_str())
+        };
+        Err(denial.because(&self.how_to_propose(to, &missing, flags)))
+    }
+
     /// Which policies the caller may grant: their own, and Vault policies in a request that Vault would let grant them.
     fn grantable(&self) -> impl Fn(&PolicyName) -> bool {
         let delegation = self.delegation();
@@ -157,19 +183,16 @@ impl Desk<'_> {
                 let is_limited = matches!(request.scope, Scope::NewToken { has_role_policies: false, .. }) && !has_sudo;
                 (!is_limited || policy.as_str() == DEFAULT_POLICY) && self.state.is_grantable(request, policy)
             });
-            by_request || self.holds_policy(policy)
+            by_request || (self.holds_policy(policy) && !self.state.holds_temporarily(self.token, policy))
         }
     }
 
     /// The policies that entities give to people whom others vouch for: one set for each person. Refuses a caller who lacks any of these policies.
     /// Whoever decides whom a role lets in can log in as any of these people.
-    pub(super) fn held_by_vouched(&self) -> Result<BTreeSet<BTreeSet<PolicyName>>, Rejection> {
+    pub(super) fn held_by_vouched(&self, role: Option<&Grantee>) -> Result<BTreeSet<BTreeSet<PolicyName>>, Rejection> {
         let given = self.state.areas.entities.given_to_vouched();
-        let may_grant = self.grantable();
-        let more = given.iter().flatten().find(|policy| !may_grant(policy));
-        if let Some(policy) = more.filter(|_| !self.holds_root()) {
-            return Err(self.may_not_grant("policy", policy.as_str()));
-        }
+        let all: BTreeSet<PolicyName> = given.iter().flatten().cloned().collect();
+        self.check_grantable(role, &Vec::from_iter(all), DELEGATE)?;
         Ok(given)
     }
 
@@ -268,6 +291,10 @@ impl Desk<'_> {
         if self.delegation().is_some_and(|delegation| self.state.manages_policy(delegation.request, name.as_str())) {
             return Ok(());
         }
+        if self.has_requested_for_role(name) && !self.holds_root() && !self.state.is_unrestricted(self.token) {
+            let why = "a login role got it at your request: another administrator must change it";
+            return Err(self.may_not_write("policy", name.as_str(), why));
+        }
         // Once for all tokens: there may be many.
         let entities = self.state.areas.entities.principals_given(name);
         let has_by_entity = |token: &Token| self.state.holder_of(token).is_some_and(|holder| entities.contains(holder));
@@ -289,6 +316,9 @@ impl Desk<'_> {
                 name,
                 "you cannot change a policy that you hold, unless you hold the policy root",
             ));
+        }
+        if self.state.is_unrestricted(self.token) {
+            return Ok(());
         }
         let own = self.token;
         let (hands, vouched_for) = (self.state.hands(own), self.state.is_vouched_for(own));
@@ -331,19 +361,22 @@ impl Desk<'_> {
         gives: impl Fn(&Grants) -> bool,
         by_entity: impl IntoIterator<Item = PrincipalName>,
     ) -> Result<(), Rejection> {
+        if self.holds_root() || self.state.is_unrestricted(self.token) {
+            return Ok(());
+        }
         let own = &self.token.principal;
         let hands = self.state.hands(self.token);
         let identity = &self.state.identity;
         // `logins` are users and machines. `hands` also has the names of people whom an issuer or a certificate role lets in.
         let by_own = hands.iter().any(|who| next_login(identity, who).is_some_and(&gives));
         let giving = logins(identity).filter(|(_, grants)| gives(grants)).map(|(who, _)| who);
-        let is_related = |who: &PrincipalName| hands.contains(who) || self.state.hands_of_login(who).contains(own);
-        if !self.holds_root() && (by_own || giving.chain(by_entity).any(|who| is_related(&who))) {
+        let is_related = |who: &PrincipalName| hands.contains(who) || self.state.hands_of_login(who).contains(own) || self.state.reset_by(who, None).contains(&own);
+        if by_own || giving.chain(by_entity).any(|who| is_related(&who)) {
             let why = "it is granted by a login with your name, or with the name of a parent or child of your token: another \
                  administrator must change it";
             return Err(self.may_not_write(what, name, why));
         }
-        if !self.holds_root() && self.state.may_get_by_directory(self.token, self.context.stamp, &gives) {
+        if self.state.may_get_by_directory(self.token, self.context.stamp, &gives) {
             let why = "one of your LDAP groups may grant it to you: log in through LDAP again, or ask another administrator to change \
                  it";
             return Err(self.may_not_write(what, name, why));
@@ -366,7 +399,7 @@ fn looked(operation: Operation, subject: String) -> (Vec<Event>, Answer) {
     (vec![Event::Observed { operation, environment: None, subject }], Answer::Done)
 }
 
-fn check_counts(policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {
+pub(super) fn check_counts(policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {
     if (policies.is_empty() && roles.is_empty()) || policies.len() > limits::TOKEN_POLICIES_MAX {
         return Err(Rejection::invalid(format!("a token needs 1 to {} policies, or a role", limits::TOKEN_POLICIES_MAX)));
     }

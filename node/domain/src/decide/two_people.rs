@@ -10,8 +10,9 @@ pub(crate) use person::Person;
 use crate::areas::pipelines::PRINCIPAL_PREFIX;
 use crate::decide::Desk;
 use crate::identity::{Grants, IdentityState, Issuer, LoginSource, PERSON, jwt_principal, machine_principal, user_principal};
-use crate::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
+use crate::ids::{PolicyName, PrincipalName, Stamp};
 use crate::limits;
+use crate::operation::MAINTENANCE_LEVEL;
 use crate::policy::{Capability, ROOT};
 use crate::state::State;
 use crate::token::{Login, Token};
@@ -24,6 +25,20 @@ impl Desk<'_> {
         makers.into_iter().filter(|maker| *maker != self.token.principal).collect()
     }
 
+    /// How to separate two users of whom one has invited or reset the other. Empty for other ties.
+    fn how_to_confirm(&self, requester: &PrincipalName) -> String {
+        let (state, own) = (self.state, &self.token.principal);
+        let depends = |(user, on): &(&PrincipalName, &PrincipalName)| {
+            matches!(state.identity.login_source(user), Some(LoginSource::User(_)))
+                && !state.areas.entities.all_logins_of(user).contains(*on)
+                && state.person(user).possible_users().contains(*on)
+        };
+        let tied = [(own, requester), (requester, own)].into_iter().find(depends);
+        tied.filter(|_| state.members().level() >= MAINTENANCE_LEVEL).map_or_else(String::new, |(user, _)| {
+            format!(". If you are two people, have that confirmed for later requests: `holdfast user confirm {user} --propose`")
+        })
+    }
+
     /// Why the caller cannot approve `what` as a further person. `makers` led to the token with which `asked_by` requested it at `asked`.
     pub(crate) fn why_not_another(
         &self,
@@ -32,7 +47,7 @@ impl Desk<'_> {
         approved_by: &[PrincipalName],
     ) -> Option<String> {
         if let Some(why) = self.why_requester(what, asked_by, makers) {
-            return Some(why);
+            return Some(why + &self.how_to_confirm(asked_by));
         }
         let (state, now) = (self.state, self.context.stamp);
         let caller = state.person(&self.token.principal).with_tokens(now);
@@ -40,7 +55,8 @@ impl Desk<'_> {
         let creators = state.hands_of_login(asked_by);
         let requester = state.person(asked_by).with_tokens(now).through(makers.iter().filter(|name| !creators.contains(*name)));
         if let Some(why) = caller.why_same(&requester.since(asked)) {
-            return Some(format!("you and the requester {asked_by} count as one person, because {why}: ask another approver"));
+            let advice = self.how_to_confirm(asked_by);
+            return Some(format!("you and the requester {asked_by} count as one person, because {why}: ask another approver{advice}"));
         }
         approved_by.iter().filter(|other| *other != caller.name).find_map(|other| {
             let earlier = state.person(other).with_tokens(now).since(asked);
@@ -102,7 +118,7 @@ impl State {
         let mut hands = BTreeSet::new();
         while let Some(name) = open.pop().filter(|_| hands.len() < limits::HANDS_MAX) {
             if hands.insert(name.clone()) {
-                open.extend(makers(&self.identity, name));
+                open.extend(makers(self, name));
             }
         }
         hands
@@ -180,15 +196,30 @@ pub(crate) fn is_vouched_name(principal: &PrincipalName) -> bool {
     ["machine/", "cert/", "jwt/", PRINCIPAL_PREFIX].iter().any(|prefix| principal.as_str().starts_with(prefix))
 }
 
-/// Whoever made the user or machine of this name, or what it logs in with.
-fn makers<'a>(identity: &'a IdentityState, principal: &PrincipalName) -> Vec<&'a PrincipalName> {
-    if let Some(name) = principal.as_str().strip_prefix("machine/") {
-        let Some(machine) = IdentityName::parse(name).ok().and_then(|name| identity.machine(&name)) else { return Vec::new() };
-        let secret_ids: BTreeSet<_> = identity.secret_ids_of(&machine.name).map(|secret| &secret.created_by).collect();
-        return secret_ids.into_iter().chain([&machine.created_by]).collect();
+/// Who created the user or machine of this name, or what it logs in with. A confirmed user is independent of their creator.
+fn makers<'a>(state: &'a State, principal: &PrincipalName) -> BTreeSet<&'a PrincipalName> {
+    let identity = &state.identity;
+    let created = match identity.login_source(principal) {
+        Some(LoginSource::Machine(machine)) => {
+            let secret_ids = identity.secret_ids_of(&machine.name).map(|secret| (&secret.created_by, secret.created));
+            secret_ids.chain([(&machine.created_by, machine.created)]).collect()
+        }
+        Some(LoginSource::User(user)) if state.confirmed_at(principal).is_none() => vec![(&user.created_by, user.created)],
+        _ => Vec::new(),
+    };
+    let mut makers = BTreeSet::new();
+    for (mut by, mut at) in created {
+        makers.insert(by);
+        // What a user created before being confirmed may be the work of their inviter.
+        while state.confirmed_at(by).is_some_and(|confirmed| at < confirmed)
+            && let Some(LoginSource::User(user)) = identity.login_source(by)
+            && user.created < at
+        {
+            (by, at) = (&user.created_by, user.created);
+            makers.insert(by);
+        }
     }
-    let user = IdentityName::parse(principal.as_str()).ok().and_then(|name| identity.user(&name));
-    user.map(|user| &user.created_by).into_iter().collect()
+    makers
 }
 
 /// What the next login under this name would give, where one is possible as far as the state knows.

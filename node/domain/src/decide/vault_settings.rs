@@ -270,7 +270,7 @@ impl Desk<'_> {
     ) -> Result<(), Rejection> {
         // A role that is deleted lets nobody in.
         let is_over = matches!(capability, Capability::Delete | Capability::Destroy);
-        let by_entities = if is_over { BTreeSet::new() } else { self.held_by_vouched()? };
+        let by_entities = if is_over { BTreeSet::new() } else { self.held_by_vouched(None)? };
         let identity = &self.state.identity;
         for name in names.into_iter().filter_map(|name| IdentityName::parse(&name).ok()) {
             let issuer = identity.issuer(&name).map(|issuer| &issuer.grants);

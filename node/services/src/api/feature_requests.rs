@@ -64,6 +64,7 @@ convert::asked_of_system! {
     v1::SummarizeRequest, v1::RecordReportRequest,
 }
 convert::asked_of_system! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
+convert::asked_of_system! { v1::GrantPoliciesRequest: grantee, v1::ListPolicyGrantsRequest, v1::ConfirmUserRequest: name }
 convert::asked_of_system! { v1::ListExposuresRequest: person, v1::SignOffAccountRequest: name }
 convert::asked! { v1::SignOffExposureRequest: path }
 convert::asked_of_system! { v1::GetOffboardingRequest: name, v1::ApplyOffboardingRequest: name }

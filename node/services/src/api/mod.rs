@@ -3,6 +3,7 @@
 
 pub mod access;
 pub(crate) mod alerts;
+pub mod admin_requests;
 pub mod audit;
 mod changes;
 pub(crate) mod cluster;

@@ -1,5 +1,7 @@
 //! `holdfast policy`.
 
+pub(crate) mod defaults;
+mod grant;
 mod review;
 pub(super) mod rule;
 mod simulate;
@@ -67,6 +69,13 @@ pub(crate) enum Command {
     /// List policies.
     #[command(after_help = "Examples:\n  holdfast policy list")]
     List,
+    /// Create the ready-made policies administrator, developer, auditor and application. Existing ones are kept.
+    #[command(after_help = "Examples:\n  holdfast policy init")]
+    Init,
+    Grant(grant::Grant),
+    /// List temporary grants and delegations.
+    #[command(after_help = "Examples:\n  holdfast policy expiring")]
+    Expiring,
     /// Test whether a request would be allowed; exits 0 if allowed and 4 if denied.
     #[command(after_help = test::TEST_EXAMPLES)]
     Test(test::Question),
@@ -115,6 +124,9 @@ impl Command {
             Command::CheckUpgrade => upgrade::check(session).await,
             Command::ConfirmUpgrade { names, all } => upgrade::confirm(session, names, all).await,
             Command::List => list(session).await,
+            Command::Init => defaults::run(session).await,
+            Command::Grant(grant) => grant.run(session).await,
+            Command::Expiring => grant::list(session).await,
             Command::Delete { name } => delete(session, name).await,
             Command::Test(question) => question.test(session).await,
             Command::Explain(question) => question.explain(session).await,

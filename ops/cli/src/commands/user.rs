@@ -1,5 +1,6 @@
 //! `holdfast user`.
 
+mod confirm;
 mod grant;
 mod invitation;
 
@@ -42,6 +43,7 @@ pub(crate) enum Command {
     Invite(invitation::Invite),
     Reset(invitation::Reset),
     Accept(invitation::Accept),
+    Confirm(confirm::Confirm),
     /// List users.
     #[command(after_help = "Examples:\n  holdfast user list")]
     List,
@@ -146,6 +148,7 @@ impl Command {
             Command::Invite(command) => command.run(session).await,
             Command::Reset(command) => command.run(session).await,
             Command::Accept(command) => command.run(session).await,
+            Command::Confirm(command) => command.run(session).await,
             Command::List => list(session).await,
             Command::Lockout { period } => lockout(session, period).await,
             Command::Get { name } => {

@@ -4,6 +4,7 @@ use super::AfterRestore::{self, Ignore, Lost, Reapply, Review};
 use super::{Restore, Revocation, reapply, reapply_if};
 use crate::areas::AreaEvent;
 use crate::areas::acl::AclEvent;
+use crate::areas::administration::AdministrationEvent;
 use crate::areas::archive::ArchiveEvent;
 use crate::areas::audit_streams::AuditStreamsEvent;
 use crate::areas::break_glass::{BreakGlassEvent, Step};
@@ -48,7 +49,10 @@ impl Restore<'_> {
             A::Protection(event) => of_protection(event).map(A::Protection),
             A::People(event) => of_people(event).map(A::People),
             A::Acl(AclEvent::Enforced(_)) | A::Lockout(LockoutEvent::PeriodSet { .. }) => Review,
-            A::Archive(ArchiveEvent::Stored { .. })
+            A::Administration(AdministrationEvent::Granted { .. } | AdministrationEvent::Confirmed { .. }) => Lost,
+            // The leader removes an expired grant again.
+            A::Administration(AdministrationEvent::Ended { .. })
+            | A::Archive(ArchiveEvent::Stored { .. })
             | A::Credentials(CredentialsEvent::Changed(_) | CredentialsEvent::Forgotten(_))
             | A::Proofs(
                 ProofsEvent::Requested(_)

@@ -1,6 +1,6 @@
 //! Records who resets a user's credentials, and raises an alert if that user is an approver.
 //!
-//! Creating a user and enrolling the first second factor are not resets. A user's own password change does not undo one, because the person
+//! Creating a user, resending their first invitation and enrolling the first second factor are not resets. A user's own password change does not undo one, because the person
 //! who reset the password can make that change too.
 
 use crate::areas::AreaEvent;
@@ -78,7 +78,8 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
     };
     match event {
         IdentityEvent::UserPasswordSet { name, .. } => {
-            state.identity.user(name).map(|user| (user, if is_own(user) { Change::OwnPassword } else { Change::Password }))
+            let user = state.identity.user(name).filter(|user| !is_resent_invitation(state, token, user));
+            user.map(|user| (user, if is_own(user) { Change::OwnPassword } else { Change::Password }))
         }
         IdentityEvent::TotpEnrolled { name, .. } | IdentityEvent::TotpRemoved { name } => {
             state.identity.user(name).filter(|user| user.totp.is_some() && !is_own(user)).map(|user| (user, Change::SecondFactor))
@@ -95,6 +96,21 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
         },
         _ => None,
     }
+}
+
+/// Nobody has used the login yet, and the caller already counts as its creator.
+fn is_resent_invitation(state: &State, token: &Token, user: &User) -> bool {
+    let name = user_principal(&user.name);
+    let is_unused = user.invitation().is_some() && state.areas.credentials.of(&name).is_none();
+    is_unused && token.principal == user.created_by && callers(state, token).iter().all(|by| state.hands_of_login(&name).contains(by))
+}
+
+/// The record for a user who is confirmed as independent. Their earlier requests and approvals stay tied to who reset them.
+pub(super) fn resets_cleared(state: &State, user: &PrincipalName, now: Stamp) -> Event {
+    let old = history_of(state, user);
+    let formerly = distinct(old.reset_by.iter().chain(&old.formerly).chain(&old.created_under));
+    let history = ResetHistory { reset_by: Vec::new(), created_under: Vec::new(), formerly, replaced: now, ..old };
+    Event::Area(AreaEvent::Credentials(CredentialsEvent::Changed(Arc::new(history))))
 }
 
 /// The record for a user who has accepted an invitation. A reset stays in the history, because the inviter had the link too.

@@ -12,10 +12,12 @@ mod provider_logins;
 
 pub(in crate::decide) use provider_logins::AuthenticatedUser;
 
+use crate::areas::administration::Grantee;
 use crate::areas::entities::{
     About, Change, ENTITIES_FOLDER as ALL, Entities, EntitiesCommand, EntitiesEvent, EntitiesUpkeep, EntityId, Entry,
 };
 use crate::areas::{AreaEvent, Described as _};
+use crate::decide::policies::{DELEGATE, PROPOSE};
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
 use crate::identity::IdentityState;
@@ -97,12 +99,19 @@ fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Chang
     let emptied = external_groups::remove_stale_members(before, &after, changes);
     let after = changed(&after, &emptied, desk.context)?;
     let changes = &[changes, &emptied].concat();
-    let mut given = BTreeSet::new();
+    let (mut given, mut grantees, mut flags) = (BTreeSet::new(), BTreeSet::new(), PROPOSE);
     for change in changes {
         match change {
             Change::Put(entry) if after.entry(entry.id).is_some() => {
                 check_needed(desk.state, &after, entry)?;
-                given.extend(gained(before, &after, entry));
+                let more = gained(before, &after, entry);
+                let owner = after.entry(entry.alias().map_or(entry.id, |alias| alias.of)).filter(|_| !more.is_empty());
+                // By its former name, so that renaming a group does not give it the delegation of another.
+                grantees.extend(owner.map(|owner| Grantee::of_entry(before.entry(owner.id).unwrap_or(owner))));
+                if owner.is_some() && before.entry(entry.id).is_none_or(|old| old.policies() == entry.policies()) {
+                    flags = DELEGATE;
+                }
+                given.extend(more);
             }
             Change::Put(_) => {}
             Change::Drop(id) => {
@@ -113,7 +122,7 @@ fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Chang
         }
     }
     if !given.is_empty() {
-        desk.check_grants(&given.into_iter().collect::<Vec<_>>(), &[])?;
+        desk.check_grants_to(grantees.first().filter(|_| grantees.len() == 1), &Vec::from_iter(given), &[], flags)?;
     }
     desk.check_entities_keep_caller_disabled(&after)?;
     desk.check_taking(&lost(desk.state, &after, changes))?;

@@ -2,6 +2,7 @@
 
 use super::done;
 use super::login::{Failed, Passed};
+use crate::areas::administration::Grantee;
 use crate::decide::{Context, Decided, Desk};
 use crate::identity::{CertRole, CertificateLogin, FailedBy, Grants, IdentityEvent, NameGlob, certificate_principal};
 use crate::ids::IdentityName;
@@ -40,7 +41,7 @@ impl Desk<'_> {
         grants: Grants,
     ) -> Decided {
         self.permit_system(Capability::Identities, name.as_str())?;
-        self.check_giving(&grants, None)?;
+        self.check_giving_by_role(&grants, Some(&Grantee::CertRole(name.clone())))?;
         let role = CertRole { name, names, common_names, grants, updated: self.context.stamp };
         let (count, most) = (role.names().count() + role.common_names.len(), limits::CERTIFICATE_NAMES_MAX);
         let too_long = |name: &String| name.is_empty() || name.len() > limits::CERTIFICATE_NAME_BYTES_MAX;

@@ -1,12 +1,14 @@
 //! Giving rights to tokens and logins: never more than the token that asks has itself.
 
+use crate::areas::administration::Grantee;
 use crate::command::TokenWish;
+use crate::decide::policies::{DELEGATE, PROPOSE, check_counts};
 use crate::decide::{Context, Desk};
 use crate::event::Event;
 use crate::identity::{Grants, Issuer};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
-use crate::policy::ROOT;
+use crate::policy::{PolicyView, ROOT};
 use crate::policy::acl::AclRequest;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -20,15 +22,19 @@ impl State {
     #[must_use]
     pub fn could_let_in(&self, token: &Arc<Token>, vault: Option<Arc<AclRequest>>, grants: &Grants) -> bool {
         let context = Context { vault, ..Context::at(self.stamp()) };
-        Desk { state: self, context: &context, token }.check_giving(grants, None).is_ok()
+        Desk { state: self, context: &context, token }.check_giving_by_role(grants, None).is_ok()
     }
 }
 
 impl Grants {
+    fn longest_ms(&self) -> u64 {
+        if self.ttl_ms_max > 0 { self.ttl_ms_max } else { self.ttl_ms }
+    }
+
     /// The token of a login. It has no parent: it is its own.
     pub(super) fn token(&self, hash: TokenHash, principal: PrincipalName, login: Login, mfa: bool, context: &Context) -> Token {
         let renewable = self.ttl_ms_max > self.ttl_ms;
-        let longest_ms = if self.ttl_ms_max > 0 { self.ttl_ms_max } else { self.ttl_ms };
+        let longest_ms = self.longest_ms();
         Token {
             accessor: Accessor::of(&hash),
             hash,
@@ -90,26 +96,56 @@ fn swept(state: &State, context: &Context) -> Vec<Event> {
 
 impl Desk<'_> {
     /// Nobody gives a login more rights than he has himself. The refusal does not say which policies exist. The entity of whoever logs in
-    /// gives him more, and so does whoever lets him in. `who` is `None` for a role that lets in people whom others vouch for.
-    pub(super) fn check_giving(&self, grants: &Grants, who: Option<&PrincipalName>) -> Result<(), Rejection> {
-        let Grants { policies, roles, .. } = grants;
-        if let Some(who) = who {
-            let by_entity = self.state.areas.entities.given_by_logins_of(who);
-            self.check_grants(&policies.iter().cloned().chain(by_entity).collect::<Vec<_>>(), roles)?;
-        } else {
-            self.check_grants(policies, roles)?;
-            self.check_denials_stay(policies, roles, &self.held_by_vouched()?)?;
+    /// gives him more, and so does whoever lets him in.
+    pub(super) fn check_giving(&self, grants: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
+        let policies: Vec<_> = grants.policies.iter().cloned().chain(self.state.areas.entities.given_by_logins_of(who)).collect();
+        self.check_grants_to(Grantee::of_principal(who).as_ref(), &policies, &grants.roles, DELEGATE)?;
+        self.check_login_terms(grants)
+    }
+
+    /// As `check_giving`, for a login that exists. The caller need not hold what it keeps, unless a restriction on that is lifted.
+    pub(super) fn check_regranting(&self, before: &Grants, after: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
+        if self.lifts_restriction(before, after) {
+            return self.check_giving(after, who);
         }
+        let inherited = self.state.areas.entities.given_by_logins_of(who);
+        let all: Vec<_> = after.policies.iter().chain(&inherited).cloned().collect();
+        check_counts(&all, &after.roles)?;
+        // What the caller holds stays in the lists, because it may have the deny rules that must accompany an addition.
+        let (mut policies, mut roles) = (all, after.roles.clone());
+        policies.retain(|name| {
+            (after.policies.contains(name) && !before.policies.contains(name))
+                || (self.holds_policy(name) && !self.state.holds_temporarily(self.token, name))
+        });
+        roles.retain(|name| !before.roles.contains(name) || self.token.roles.contains(name));
+        if !(policies.is_empty() && roles.is_empty()) {
+            self.check_grants_to(Grantee::of_principal(who).as_ref(), &policies, &roles, PROPOSE)?;
+        }
+        self.check_login_terms(after)
+    }
+
+    fn lifts_restriction(&self, before: &Grants, after: &Grants) -> bool {
+        let kept: Vec<_> = self.state.policies_of(&after.policies, &after.roles).map(PolicyView::name).collect();
+        self.state.policies_of(&before.policies, &before.roles).any(|policy| policy.has_denials() && !kept.contains(&policy.name()))
+            || after.longest_ms() > before.longest_ms()
+            || is_wider(&before.networks, &after.networks, |old, new| old.contains(new))
+            || is_wider(&before.environments, &after.environments, EnvironmentName::eq)
+    }
+
+    /// As `check_giving`, for a certificate role or an issuer.
+    pub(super) fn check_giving_by_role(&self, grants: &Grants, role: Option<&Grantee>) -> Result<(), Rejection> {
+        self.check_grants_to(role, &grants.policies, &grants.roles, DELEGATE)?;
+        self.check_denials_stay(&grants.policies, &grants.roles, &self.held_by_vouched(role)?)?;
         self.check_login_terms(grants)
     }
 
     /// As `check_giving`, but an issuer for browser logins may grant no policy: its users then have only those of their entities and groups.
     pub(super) fn check_giving_by_issuer(&self, issuer: &Issuer) -> Result<(), Rejection> {
-        let grants = &issuer.grants;
+        let (grants, role) = (&issuer.grants, Grantee::Issuer(issuer.name.clone()));
         if !(issuer.is_of_browser() && grants.policies.is_empty() && grants.roles.is_empty()) {
-            return self.check_giving(grants, None);
+            return self.check_giving_by_role(grants, Some(&role));
         }
-        self.check_denials_stay(&[], &[], &self.held_by_vouched()?)?;
+        self.check_denials_stay(&[], &[], &self.held_by_vouched(Some(&role))?)?;
         self.check_login_terms(grants)
     }
 
@@ -220,4 +256,9 @@ impl Desk<'_> {
             None => Ok(asked.to_vec()),
         }
     }
+}
+
+/// Whether a binding allows more than before. An empty one allows everything.
+fn is_wider<T>(before: &[T], after: &[T], covers: impl Fn(&T, &T) -> bool) -> bool {
+    !before.is_empty() && (after.is_empty() || after.iter().any(|new| !before.iter().any(|old| covers(old, new))))
 }

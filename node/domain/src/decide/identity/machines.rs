@@ -72,7 +72,7 @@ impl Desk<'_> {
         secret_uses: u32,
     ) -> Decided {
         self.permit_system(Capability::Identities, name.as_str())?;
-        self.check_giving(&grants, Some(&machine_principal(&name)))?;
+        self.check_giving(&grants, &machine_principal(&name))?;
         let identity = &self.state.identity;
         self.check_room("machine", identity.counts()[1], identity.machine(&name).map(|machine| &machine.name))?;
         self.check_room("role id of machine", 0, identity.machine_by_role_id(&role_id).map(|machine| &machine.name))?;
@@ -86,10 +86,9 @@ impl Desk<'_> {
         self.state.identity.machine(name).ok_or_else(|| Rejection::not_found("machine", name))
     }
 
-    /// Whoever sets what a login gives gives it, as if he made the machine.
     pub(super) fn set_machine_grants(&self, name: IdentityName, grants: Grants) -> Decided {
         let before = Box::new(self.machine_to_change(&name)?.grants.clone());
-        self.check_giving(&grants, Some(&machine_principal(&name)))?;
+        self.check_regranting(&before, &grants, &machine_principal(&name))?;
         done(IdentityEvent::MachineGrantsSet { name, before, after: Box::new(grants) })
     }
 
@@ -104,7 +103,7 @@ impl Desk<'_> {
         self.check_secret_id_terms(&terms, machine)?;
         let hash = terms.hash;
         // Whoever has a secret id has what the machine may: it is given as a token is.
-        self.check_giving(&machine.grants, Some(&machine_principal(&name)))?;
+        self.check_giving(&machine.grants, &machine_principal(&name))?;
         let identity = &self.state.identity;
         let now = self.context.stamp;
         let ended: Vec<&SecretId> = identity.secret_ids_ended_by(now).take(limits::ENDED_SWEPT_MAX).collect();

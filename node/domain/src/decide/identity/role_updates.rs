@@ -21,7 +21,7 @@ impl Desk<'_> {
         Ok((events.collect(), answer))
     }
 
-    fn keeping_tokens(&self, event: IdentityEvent) -> IdentityEvent {
+    pub(in crate::decide) fn keeping_tokens(&self, event: IdentityEvent) -> IdentityEvent {
         use IdentityEvent as E;
         let identity = &self.state.identity;
         // A token belongs to an entity by the word of its issuer, so it must not outlive the keys that verified it.

@@ -20,7 +20,7 @@ impl Desk<'_> {
         }
         let (unlinked, state) = self.without_stale_alias(&user_principal(&name)).unzip();
         let desk = Desk { state: state.as_ref().unwrap_or(self.state), ..*self };
-        desk.check_giving(&grants, Some(&user_principal(&name)))?;
+        desk.check_giving(&grants, &user_principal(&name))?;
         self.check_room("user", self.state.identity.counts()[0], self.state.identity.user(&name).map(|user| &user.name))?;
         let user = User {
             name,
@@ -97,10 +97,9 @@ impl Desk<'_> {
         done(IdentityEvent::UserUnlocked { name })
     }
 
-    /// Whoever sets what a login gives gives it, as if he made the user.
     pub(super) fn set_user_grants(&self, name: IdentityName, grants: Grants) -> Decided {
         let before = Box::new(self.user_to_change(&name)?.grants.clone());
-        self.check_giving(&grants, Some(&user_principal(&name)))?;
+        self.check_regranting(&before, &grants, &user_principal(&name))?;
         done(IdentityEvent::UserGrantsSet { name, before, after: Box::new(grants) })
     }
 
@@ -111,7 +110,7 @@ impl Desk<'_> {
             Some(user) if proven == Some(user.credential) => {}
             _ => {
                 let user = self.user_to_change(&name)?;
-                self.check_giving(&user.grants, Some(&user_principal(&name)))?;
+                self.check_giving(&user.grants, &user_principal(&name))?;
             }
         }
         let digest = password.digest();
@@ -123,7 +122,7 @@ impl Desk<'_> {
         let user = self.own_user_or_to_change(&name)?;
         if self.own_user(&name).is_none() {
             // Whoever chooses the second factor of another has half of what logs him in.
-            self.check_giving(&user.grants, Some(&user_principal(&name)))?;
+            self.check_giving(&user.grants, &user_principal(&name))?;
         } else if user.totp.is_none() && !user.requires_totp {
             self.check_first_factor(user)?;
         }
@@ -152,7 +151,7 @@ impl Desk<'_> {
             (None, None) => return Ok(()),
         };
         // Such an administrator could as well create another user with these grants.
-        let as_administrator = self.user_to_change(name).and_then(|_| self.check_giving(&user.grants, Some(&token.principal)));
+        let as_administrator = self.user_to_change(name).and_then(|_| self.check_giving(&user.grants, &token.principal));
         as_administrator.map_err(|denial| {
             denial.because(&format!(
                 "; {unlocked} requires a second factor, so a password alone cannot enrol one. Stay logged in, ask an administrator to \
@@ -180,7 +179,7 @@ impl Desk<'_> {
 
     pub(super) fn remove_totp(&self, name: IdentityName) -> Decided {
         let user = self.user_to_change(&name)?;
-        self.check_giving(&user.grants, Some(&user_principal(&name)))?;
+        self.check_giving(&user.grants, &user_principal(&name))?;
         done(IdentityEvent::TotpRemoved { name })
     }
 
@@ -188,7 +187,7 @@ impl Desk<'_> {
         let user = self.user_to_change(&name)?;
         if !required {
             // Like removing a second factor, this can make a known password enough.
-            self.check_giving(&user.grants, Some(&user_principal(&name)))?;
+            self.check_giving(&user.grants, &user_principal(&name))?;
         }
         self.state.check_feature(PEOPLE_LEVEL, "changing whether a user needs a second factor")?;
         done(IdentityEvent::TotpRequirementSet { name, required })

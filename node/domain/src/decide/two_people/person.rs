@@ -91,6 +91,12 @@ impl<'a> Person<'a> {
         Person { since: Some(self.since.map_or(since, |earlier| earlier.min(since))), ..self }
     }
 
+    /// Everyone who may be able to act in this name: its creators, and those who reset it.
+    pub(crate) fn possible_users(&self) -> BTreeSet<PrincipalName> {
+        let resetters = self.logins.iter().flat_map(|login| self.state.reset_by(login, self.since));
+        self.controllers.iter().chain(resetters).cloned().collect()
+    }
+
     /// Why both count as one person; `None` if they are two.
     pub(crate) fn why_same(&self, other: &Person<'a>) -> Option<String> {
         if self.state.areas.entities.all_logins_of(self.name).contains(other.name) {

@@ -12,10 +12,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use node_core::engine::sealing::{WRAP_PREFIX, new_text};
 use node_core::status::Refused;
-use node_domain::identity::{Acceptance, Enrolment, IdentityCommand, Invite, Invitee, LoginCommand, User, Wrapped};
+use node_domain::identity::{Acceptance, Enrolment, IdentityCommand, Invite, Invitee, LoginCommand, User, Wrapped, user_principal};
 use node_domain::ids::{IdentityName, PrincipalName, TokenHash};
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
-use node_domain::{Command, Rejection, limits};
+use node_domain::{Command, Rejection, State, limits};
 use proto::v1;
 use std::sync::Arc;
 use zeroize::Zeroizing;
@@ -65,6 +65,9 @@ impl InvitationsService {
                 "{name} can now log in with a password alone. To make this invitation enrol a second factor, run `holdfast user grant \
                  {name} --require-totp`"
             ));
+        }
+        if let Some(user) = invited.filter(|_| !is_new) {
+            warn_of_reset(&caller, &done.view.state, user);
         }
         Ok(v1::Invitation {
             url: self.0.http.link(&format!("invite?token={}", token.as_str())).unwrap_or_default(),
@@ -157,5 +160,17 @@ impl InvitationsService {
         let password =
             self.0.authn.passwords.hash(name.as_str(), &message.password, sealing.entropy(), caller.ask.address).await?;
         Ok(Acceptance { password, totp })
+    }
+}
+
+/// A reset can leave a request without an approver, which should not first be noticed during an incident.
+fn warn_of_reset(caller: &Caller, state: &State, user: &User) {
+    let name = user_principal(&user.name);
+    let takes_part = state.is_approver(user) || state.areas().break_glass.profiles().next().is_some();
+    if takes_part && !state.reset_by(&name, None).is_empty() {
+        caller.warn(format!(
+            "for approvals and break-glass, {name} now counts as one person with you and with others whom you have reset. To undo that, \
+             {name} accepts the invitation and runs `holdfast user confirm {name} --propose`"
+        ));
     }
 }

@@ -113,6 +113,7 @@ fn of_area(row: &AreaRow) -> Reported {
         // History and progress.
         AreaRow::Archive(_)
         | AreaRow::Proofs(_)
+        | AreaRow::Administration(_)
         | AreaRow::Credentials(_)
         | AreaRow::People(_)
         | AreaRow::Exposures(_)

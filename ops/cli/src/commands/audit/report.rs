@@ -3,6 +3,7 @@
 //! The server counts records by operation and outcome. `ops/cli/report/controls.toml` says which counts answer which control, and the
 //! templates beside it say how they look.
 
+mod approvals;
 mod catalog;
 mod counts;
 pub(super) mod folder;
@@ -66,7 +67,7 @@ pub(crate) struct Report {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Framework {
-    /// SOC 2: CC6.1 to CC6.3, CC6.6, CC6.7 and CC7.2.
+    /// SOC 2: CC6.1 to CC6.3, CC6.6, CC6.7, CC7.2 and CC8.1.
     Soc2,
     /// HIPAA: 45 CFR 164.312.
     Hipaa,
@@ -101,7 +102,12 @@ impl Report {
         let (from_ms, to_ms) = (self.since.unwrap_or(0), self.until.unwrap_or(0));
         let request = v1::SummarizeRequest { from_ms, to_ms, from_seq: 0, to_seq: checkpoint.last_seq };
         let mut names = Names::new();
-        let (counts, summary) = Counts::fetch(session, &client, request, &mut names).await?;
+        let (counts, mut summary) = Counts::fetch(session, &client, request, &mut names).await?;
+        // An older server does not know the operations.
+        if summary.checks_version >= 2 && catalog.has_check(approvals::CHECK) {
+            let period_ms = from_ms..self.until.unwrap_or(u64::MAX);
+            summary.checks.push(approvals::fetch(&client, period_ms, (counts.oldest, checkpoint.last_seq)).await?);
+        }
         let end_ms = if to_ms < checkpoint.signed_at_ms { to_ms.saturating_sub(1) } else { 0 };
         let mut stated = stated::fetch(session, &summary, end_ms, &mut names).await?;
         let mut wanted: BTreeSet<u64> = catalog.questions.values().flat_map(|question| counts.evidence(question)).collect();

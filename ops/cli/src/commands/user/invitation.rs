@@ -71,8 +71,8 @@ impl Invite {
         };
         create(session, "invite", request).await?;
         session.out.note(&format!(
-            "you and {} cannot approve each other's requests, because you created this login. People whom you invite can approve \
-             for each other",
+            "you and {0} cannot approve each other's requests until another administrator confirms the login: once it is accepted, \
+             {0} runs `holdfast user confirm {0} --propose`",
             self.name
         ));
         Ok(())

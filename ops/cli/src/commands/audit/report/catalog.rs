@@ -10,7 +10,7 @@ use crate::exit::Failure;
 
 pub(super) const OUTCOMES: [&str; 4] = ["done", "denied", "refused", "violation"];
 /// The tests of the state. The server runs the first eight, and this program the others.
-const CHECKS: [&str; 11] = [
+const CHECKS: [&str; 12] = [
     "break-glass-reviews",
     "break-glass-exposures",
     "alert-delivery",
@@ -22,6 +22,7 @@ const CHECKS: [&str; 11] = [
     "second-factors",
     "root-logins",
     "complete-log",
+    super::approvals::CHECK,
 ];
 
 #[derive(Deserialize)]
@@ -126,6 +127,10 @@ impl Catalog {
         }
         questions.retain(|name, _| asked.contains(&name));
         Ok(Catalog { id: id.to_owned(), framework, questions, excluded })
+    }
+
+    pub(super) fn has_check(&self, name: &str) -> bool {
+        self.questions.values().any(|question| question.check.as_deref() == Some(name))
     }
 
     /// The controls that a report was made with. One of an earlier release has only filters.

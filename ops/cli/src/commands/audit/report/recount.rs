@@ -6,6 +6,8 @@ use proto_record::leaf::{Leaf, Outcome};
 use serde_json::{Value, json};
 
 use super::{
+    approvals::{self, Record, Replay},
+    stated,
     counts::{Counts, Group},
     folder::VerifiedReport,
     model::{self, FORMAT, Sources},
@@ -29,6 +31,8 @@ pub(crate) struct Recount<'a> {
     is_past: bool,
     /// A restore that may have discarded records of the period: one within it, or the first record after it.
     restore: Option<u64>,
+    /// Starts at the oldest record, because earlier rules and approvals apply in the period.
+    approvals: Option<Replay>,
 }
 
 impl<'a> Recount<'a> {
@@ -41,10 +45,18 @@ impl<'a> Recount<'a> {
             moment_ms(&period["since"]).unwrap_or(0)..until.unwrap_or(u64::MAX)
         };
         let oldest = period["oldest_record"].as_u64().unwrap_or(1);
-        Recount { report, period_ms, oldest, groups: BTreeMap::new(), is_past: false, restore: None }
+        Recount { report, period_ms, oldest, groups: BTreeMap::new(), is_past: false, restore: None, approvals: None }
     }
 
     pub(crate) fn add(&mut self, leaf: &Leaf<'_>) {
+        if leaf.seq == self.oldest {
+            self.approvals = Some(Replay::new(self.period_ms.clone()));
+        }
+        if let Some(replay) = &mut self.approvals
+            && let Some(record) = Record::of_leaf(leaf).filter(|_| leaf.seq <= self.report.head.last())
+        {
+            replay.add(record);
+        }
         let time_ms = leaf.stamp_us / 1000;
         if self.is_past || leaf.seq > self.report.head.last() || time_ms < self.period_ms.start {
             return;
@@ -68,6 +80,16 @@ impl<'a> Recount<'a> {
         if let Some(seq) = self.restore.filter(|_| content["coverage"]["complete"] == true) {
             return Err(format!("it claims to be complete, but the cluster was restored (record {seq})"));
         }
+        let approvals = match (content["checks"].get(approvals::CHECK), self.approvals) {
+            (None, _) => "",
+            (Some(_), None) => "; recomputing the approvals of changes needs an export without --since",
+            (Some(claimed), Some(replay)) => {
+                if let Some(found) = difference(claimed, &stated::check_document(&replay.finish(self.oldest)), &[]) {
+                    return Err(format!("the export contradicts it: report.checks.{}{found}", approvals::CHECK));
+                }
+                "; the approvals of changes were recomputed"
+            }
+        };
         let named = self
             .groups
             .into_iter()
@@ -85,7 +107,7 @@ impl<'a> Recount<'a> {
         }
         let total = &expected["totals"]["records"];
         let claim = format!(
-            "its {compared} were recomputed from all {total} records of the period; tests of the state are as the server stated them"
+            "its {compared} were recomputed from all {total} records of the period{approvals}; tests of the state are as the server stated them"
         );
         Ok(Proven { claim, document: json!({ "kind": "recount", "records": total }) })
     }

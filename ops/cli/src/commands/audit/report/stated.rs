@@ -54,12 +54,7 @@ pub(super) async fn fetch(
         ));
         identities.truncate(LISTED_MAX);
     }
-    let checks = checks.into_iter().map(|one| {
-        (
-            one.name,
-            json!({ "examined": one.examined, "failed": one.failed, "failures": one.failures, "not_covered": one.not_covered }),
-        )
-    });
+    let checks = checks.iter().map(|one| (one.name.clone(), check_document(one)));
     let copies = summary.copies.iter().map(|one| {
         json!({ "environment": one.environment, "store": one.store, "route": one.route, "state": one.state, "count": one.count })
     });
@@ -71,6 +66,10 @@ pub(super) async fn fetch(
         "permissions": permissions(&identities),
         "copies": copies.collect::<Vec<_>>(),
     }))
+}
+
+pub(super) fn check_document(check: &v1::ControlCheck) -> Value {
+    json!({ "examined": check.examined, "failed": check.failed, "failures": check.failures, "not_covered": check.not_covered })
 }
 
 /// Those of `names` whose principals the report shows.

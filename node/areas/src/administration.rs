@@ -1,0 +1,89 @@
+//! The gRPC service `Administration`, and the task that removes expired grants. The rules are in `node-domain`.
+
+use crate::feature::{BackgroundTask, Feature, FeatureContext};
+use node_core::engine::{Engine, View};
+use node_domain::areas::administration::{AdministrationCommand, AdministrationUpkeep, GrantRecord, Term};
+use node_domain::areas::{AreaCommand, AreaUpkeep};
+use node_domain::ids::{IdentityName, Stamp};
+use node_domain::operation::Operation;
+use node_domain::{Command, Rejection, State};
+use node_services::api::admin_requests;
+use node_services::request::grpc::Routes;
+use node_services::request::{Call, Reply, ServiceContext, gated, served};
+use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use proto::v1::{self, administration_server::AdministrationServer};
+use std::sync::Arc;
+use std::time::Duration;
+
+const EXPIRY: PeriodicTask =
+    PeriodicTask { name: "grants", period: Duration::from_secs(1), failed: "an expired grant could not be removed" };
+
+pub(crate) struct Administration(FeatureContext);
+
+impl Feature for Administration {
+    fn new(context: &FeatureContext) -> Administration {
+        Administration(context.clone())
+    }
+
+    fn grpc_routes(&self, routes: Routes) -> Routes {
+        let services = &self.0.services;
+        routes.add_service(gated!(services.gate, AdministrationServer::new(AdministrationService(services.clone()))))
+    }
+
+    fn tasks(&self) -> Vec<BackgroundTask> {
+        let clock = self.0.clock.clone();
+        let plan = move |_: &Engine, view: &View| expired(&view.state, clock.log_time(&view.state));
+        vec![Box::pin(run_periodically(self.0.services.engine.clone(), self.0.replica.clone(), EXPIRY, plan))]
+    }
+}
+
+fn expired(state: &State, now: Stamp) -> Vec<AreaUpkeep> {
+    let due = state.due_grants(now).into_iter().take(STEPS_MAX);
+    due.map(|record| AreaUpkeep::Administration(AdministrationUpkeep::Expire(Box::new(record.clone())))).collect()
+}
+
+struct AdministrationService(Arc<ServiceContext>);
+
+served! {
+    administration_server::Administration for AdministrationService {
+        grant(v1::GrantPoliciesRequest) -> v1::AdministrationResponse;
+        list_grants(v1::ListPolicyGrantsRequest) -> v1::ListPolicyGrantsResponse;
+        confirm_user(v1::ConfirmUserRequest) -> v1::AdministrationResponse;
+    }
+}
+
+impl AdministrationService {
+    async fn grant(&self, call: Call<v1::GrantPoliciesRequest>) -> Reply<v1::AdministrationResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::PolicyGrant);
+        let parsed = admin_requests::grant(&message).map(AdministrationCommand::Grant);
+        Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
+    }
+
+    async fn list_grants(&self, call: Call<v1::ListPolicyGrantsRequest>) -> Reply<v1::ListPolicyGrantsResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PolicyGrantList);
+        let done = self.0.submit(&caller, &message, Ok(command(AdministrationCommand::ListGrants))).await?;
+        let grants = done.view.state.areas().administration.grants().filter_map(listed).collect();
+        Ok(v1::ListPolicyGrantsResponse { grants, index: done.index })
+    }
+
+    async fn confirm_user(&self, call: Call<v1::ConfirmUserRequest>) -> Reply<v1::AdministrationResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::UserConfirm);
+        let parsed = IdentityName::parse(&message.name).map(AdministrationCommand::Confirm).map_err(Rejection::from);
+        Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
+    }
+}
+
+fn command(command: AdministrationCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::Administration(command)))
+}
+
+fn listed(record: &GrantRecord) -> Option<v1::ExpiringGrant> {
+    let kind = if matches!(record.term, Term::Temporary { .. }) { "temporary" } else { "delegation" };
+    Some(v1::ExpiringGrant {
+        grantee: record.to.to_string(),
+        policy: record.policy.to_string(),
+        kind: kind.to_owned(),
+        requested_by: record.by.to_string(),
+        expires_at_ms: record.term.expiry()?.as_ms(),
+    })
+}

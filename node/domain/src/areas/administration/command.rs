@@ -1,0 +1,79 @@
+//! Commands and events. New kinds are added at the end.
+
+use super::{GrantRecord, PolicyGrant};
+use crate::areas::{Described, Recorded};
+use crate::ids::{IdentityName, PrincipalName};
+use crate::limits;
+use crate::operation::Operation;
+use crate::record::What;
+use serde::{Deserialize, Serialize};
+
+/// What callers do without an approval.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum AdministrationCommand {
+    Grant(PolicyGrant),
+    ListGrants,
+    Confirm(IdentityName),
+}
+
+/// What the leader asks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AdministrationUpkeep {
+    /// Removes a record that is due, and the policy of a temporary grant.
+    Expire(Box<GrantRecord>),
+}
+
+/// What happens.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum AdministrationEvent {
+    /// The change of the grantee itself has its own event.
+    Granted { subject: String, records: Vec<GrantRecord> },
+    Ended { subject: String, record: Box<GrantRecord> },
+    /// `deleted` are confirmed users who no longer exist.
+    Confirmed { user: PrincipalName, deleted: Vec<PrincipalName> },
+}
+
+impl Described for AdministrationCommand {
+    fn describe(&self) -> (Operation, String, String) {
+        match self {
+            AdministrationCommand::Grant(grant) => (Operation::PolicyGrant, String::new(), grant.to.subject()),
+            AdministrationCommand::ListGrants => (Operation::PolicyGrantList, String::new(), String::new()),
+            AdministrationCommand::Confirm(user) => (Operation::UserConfirm, String::new(), user.to_string()),
+        }
+    }
+}
+
+impl Described for AdministrationUpkeep {
+    fn describe(&self) -> (Operation, String, String) {
+        let AdministrationUpkeep::Expire(record) = self;
+        (Operation::PolicyGrantEnd, String::new(), record.to.subject())
+    }
+}
+
+impl Recorded for AdministrationEvent {
+    fn operation(&self) -> Operation {
+        match self {
+            AdministrationEvent::Granted { .. } => Operation::PolicyGrant,
+            AdministrationEvent::Ended { .. } => Operation::PolicyGrantEnd,
+            AdministrationEvent::Confirmed { .. } => Operation::UserConfirm,
+        }
+    }
+
+    fn about_what(&self) -> What<'_> {
+        match self {
+            AdministrationEvent::Granted { subject, .. } | AdministrationEvent::Ended { subject, .. } => What::system(subject),
+            AdministrationEvent::Confirmed { user, .. } => What::system(user.as_str()),
+        }
+    }
+
+    fn varying_bytes(&self) -> usize {
+        let bytes = |record: &GrantRecord| record.to.parts().1.len() + record.by.as_str().len() + limits::NAME_BYTES_MAX + 48;
+        match self {
+            AdministrationEvent::Granted { subject, records } => subject.len() + records.iter().map(bytes).sum::<usize>(),
+            AdministrationEvent::Ended { subject, record } => subject.len() + bytes(record),
+            AdministrationEvent::Confirmed { deleted, .. } => deleted.iter().map(|name| name.as_str().len() + 4).sum(),
+        }
+    }
+}

@@ -1,0 +1,22 @@
+//! Administration without root: policies that are granted by approval or for a limited time, and logins that are confirmed as independent.
+//!
+//! A granted policy is stored with its user, machine, entity, group or login role like any other, so that every listing and report shows it.
+//! This area stores only what those objects have no field for.
+
+mod change;
+mod command;
+mod grantee;
+mod state;
+
+pub use change::{AdminChange, AdminRequest, PolicyGrant};
+pub use command::{AdministrationCommand, AdministrationEvent, AdministrationUpkeep};
+pub use grantee::Grantee;
+pub use state::{Administration, AdministrationRow, GrantRecord, Term};
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+/// How long a requester may use an approved delegation.
+pub const DELEGATION_TTL_MS: u64 = DAY_MS;
+/// The longest temporary grant.
+pub const TEMPORARY_GRANT_MS_MAX: u64 = 366 * DAY_MS;
+/// Most temporary grants and delegations at one time, counted by policy.
+pub const EXPIRING_GRANTS_MAX: usize = 4_096;

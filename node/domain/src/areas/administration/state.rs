@@ -1,0 +1,135 @@
+//! The terms of grants, and the confirmed users.
+
+use super::{AdministrationCommand, AdministrationEvent, AdministrationUpkeep, Grantee};
+use crate::areas::Area;
+use crate::areas::entities::EntityId;
+use crate::ids::{EnvironmentName, PolicyName, PrincipalName, Stamp};
+use crate::record::{At, Digest};
+use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
+
+/// The state of the area.
+#[derive(Clone, Debug, Default)]
+pub struct Administration {
+    grants: OrdSet<GrantRecord>,
+    /// When each user was first confirmed. It does not apply to a later user of the same name.
+    pub(crate) confirmed: OrdMap<PrincipalName, Stamp>,
+}
+
+/// The terms on which one policy was granted.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct GrantRecord {
+    /// The grantee, as it was named then.
+    pub to: Grantee,
+    /// The id of an entity or group, which can be renamed.
+    pub entry: Option<EntityId>,
+    /// The policy.
+    pub policy: PolicyName,
+    /// Who granted or requested it.
+    pub by: PrincipalName,
+    /// The terms.
+    pub term: Term,
+}
+
+/// New kinds are added at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum Term {
+    /// The grantee loses the policy at this time.
+    Temporary { expires: Stamp },
+    /// The requester may grant the policy to the grantee, unless it has changed since `written`.
+    Delegated { expires: Stamp, written: Stamp },
+    /// A login role got the policy by approval. The requester may be able to log in through it, so they may not edit the policy.
+    Requested,
+}
+
+/// A row of a snapshot. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum AdministrationRow {
+    Grant(GrantRecord),
+    Confirmed(PrincipalName, Stamp),
+}
+
+impl Term {
+    /// When it expires, if it does.
+    #[must_use]
+    pub fn expiry(self) -> Option<Stamp> {
+        match self {
+            Term::Temporary { expires } | Term::Delegated { expires, .. } => Some(expires),
+            Term::Requested => None,
+        }
+    }
+}
+
+impl Administration {
+    /// All records, by grantee.
+    pub fn grants(&self) -> impl Iterator<Item = &GrantRecord> {
+        self.grants.iter()
+    }
+
+    pub(crate) fn temporary(&self) -> impl Iterator<Item = &GrantRecord> {
+        self.grants().filter(|record| matches!(record.term, Term::Temporary { .. }))
+    }
+}
+
+impl Area for Administration {
+    type Command = AdministrationCommand;
+    type Upkeep = AdministrationUpkeep;
+    type Event = AdministrationEvent;
+    type Row = AdministrationRow;
+
+    const ROWS: u8 = 247;
+
+    fn fold(&mut self, event: &AdministrationEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        match event {
+            AdministrationEvent::Granted { records, .. } => {
+                for record in records {
+                    if self.grants.insert(record.clone()).is_none() {
+                        digest.add(Self::ROWS, &AdministrationRow::Grant(record.clone()));
+                    }
+                }
+            }
+            AdministrationEvent::Ended { record, .. } => {
+                let old = self.grants.remove(&**record).ok_or("the grant does not exist")?;
+                digest.subtract(Self::ROWS, &AdministrationRow::Grant(old));
+            }
+            AdministrationEvent::Confirmed { user, deleted } => {
+                for name in deleted {
+                    let old = self.confirmed.remove(name).ok_or("the user was not confirmed")?;
+                    digest.subtract(Self::ROWS, &AdministrationRow::Confirmed(name.clone(), old));
+                }
+                if self.confirmed.get(user).is_none() {
+                    self.confirmed.insert(user.clone(), at.stamp);
+                    digest.add(Self::ROWS, &AdministrationRow::Confirmed(user.clone(), at.stamp));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = AdministrationRow> + '_ {
+        let confirmed = self.confirmed.iter().map(|(user, at)| AdministrationRow::Confirmed(user.clone(), *at));
+        self.grants.iter().cloned().map(AdministrationRow::Grant).chain(confirmed)
+    }
+
+    fn take(&mut self, row: AdministrationRow) {
+        match row {
+            AdministrationRow::Grant(record) => {
+                self.grants.insert(record);
+            }
+            AdministrationRow::Confirmed(user, at) => {
+                self.confirmed.insert(user, at);
+            }
+        }
+    }
+
+    fn new_names<'a>(&self, _event: &'a AdministrationEvent) -> Vec<&'a str> {
+        // `Grantee::parse` refuses tokens.
+        Vec::new()
+    }
+
+    fn sealed_by(&self, _environment: &EnvironmentName, _version: u32) -> Option<&'static str> {
+        None
+    }
+}

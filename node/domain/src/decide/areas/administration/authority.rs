@@ -1,0 +1,72 @@
+//! Who may grant a policy that they do not hold, and who may not grant one that they do.
+
+use crate::areas::administration::{Grantee, Term};
+use crate::decide::Desk;
+use crate::ids::PolicyName;
+use crate::operation::MAINTENANCE_LEVEL;
+use crate::policy::{Capabilities, PolicyView, ROOT};
+use crate::state::State;
+use crate::token::Token;
+
+impl State {
+    /// Whether the token has every capability everywhere, without conditions. No policy but `root` could give its holder more, so they
+    /// gain nothing by granting or editing one.
+    pub(crate) fn is_unrestricted(&self, token: &Token) -> bool {
+        let names = [token.policies.clone(), self.policies_by_entity(token)].concat();
+        let policies = || self.policies_of(&names, &token.roles);
+        let rules = policies().filter(|policy| !self.holds_temporarily(token, policy.name())).flat_map(PolicyView::native_rules);
+        let everywhere = rules.filter(|rule| rule.environment.is_none() && rule.path.matches_all_under("") && rule.conditions.is_empty());
+        everywhere.fold(Capabilities::default(), |all, rule| all.with(rule.capabilities)).covers(Capabilities::EVERY)
+            && !policies().any(PolicyView::has_denials)
+            && token.terms.environments.is_empty()
+            && self.restricting_grant(&token.accessor).is_none()
+    }
+
+    /// Whether the token has the policy from a temporary grant. Passing it on would outlast that grant.
+    pub(crate) fn holds_temporarily(&self, token: &Token, policy: &PolicyName) -> bool {
+        let is_in = |id| self.entity_of(token).is_some_and(|(own, _)| own.id == id || self.areas.entities.groups_above(own.id).contains(&id));
+        self.areas.administration.temporary().filter(|record| record.policy == *policy).any(|record| match record.entry {
+            Some(id) => !self.names_policy(token, policy) && is_in(id),
+            None => Grantee::of_principal(&token.principal).as_ref() == Some(&record.to),
+        })
+    }
+}
+
+impl Desk<'_> {
+    /// Whether an approval lets the caller grant the policy to this grantee.
+    pub(in crate::decide) fn is_delegated(&self, to: &Grantee, policy: &PolicyName) -> bool {
+        let is_valid = |term: Term| {
+            matches!(term, Term::Delegated { expires, written }
+                if self.context.stamp < expires && self.state.policy(policy).map(PolicyView::updated) == Some(written))
+        };
+        let mut records = self.state.areas.administration.grants();
+        // Another administrator can create a token in the requester's name, but not a login.
+        records.any(|record| record.to == *to && record.policy == *policy && record.by == self.token.principal && is_valid(record.term))
+            && self.is_own_login()
+    }
+
+    /// Whether the token comes from a login of its own principal.
+    pub(super) fn is_own_login(&self) -> bool {
+        !self.state.outlives_resets(self.token) && self.state.lineage(self.token).all(|token| token.principal == self.token.principal)
+    }
+
+    /// Whether a login role got this policy at the caller's request.
+    pub(in crate::decide) fn has_requested_for_role(&self, policy: &PolicyName) -> bool {
+        let mut records = self.state.areas.administration.grants();
+        records.any(|record| record.term == Term::Requested && record.policy == *policy && self.state.hands(self.token).contains(&record.by))
+    }
+
+    /// What to append to a refusal to grant these policies.
+    pub(in crate::decide) fn how_to_propose(&self, to: Option<&Grantee>, policies: &[&PolicyName], flags: &str) -> String {
+        let names: Vec<&str> = policies.iter().map(|policy| policy.as_str()).collect();
+        if self.state.members().level() < MAINTENANCE_LEVEL || names.contains(&ROOT) {
+            return String::new();
+        }
+        let Some(to) = to.map(ToString::to_string) else {
+            return ". To give it to a login or group with an approval, use `holdfast policy grant --propose`".to_owned();
+        };
+        let is_plain = to.chars().all(|character| character.is_ascii_alphanumeric() || "/._-@".contains(character));
+        let to = if is_plain { to } else { format!("'{}'", to.replace('\'', r"'\''")) };
+        format!(". Ask for approval with `holdfast policy grant {} --to {to} {flags}`", names.join(" "))
+    }
+}

@@ -1,0 +1,61 @@
+//! Confirms that a login is independent of those who invited or reset it. What it did before stays tied to them.
+
+use super::recorded;
+use crate::areas::administration::AdministrationEvent;
+use crate::decide::{Desk, FOUNDER};
+use crate::decide::areas::credentials;
+use crate::event::Event;
+use crate::identity::user_principal;
+use crate::ids::{IdentityName, PrincipalName, Stamp};
+use crate::policy::ROOT;
+use crate::rejection::{Rejection, SYSTEM};
+use crate::state::State;
+use crate::token::Token;
+
+impl State {
+    /// Since when the user of this name is independent of their creator.
+    #[must_use]
+    pub fn confirmed_at(&self, name: &PrincipalName) -> Option<Stamp> {
+        let at = *self.areas.administration.confirmed.get(name)?;
+        let user = self.identity.user(&IdentityName::parse(name.as_str()).ok()?)?;
+        (user.created < at).then_some(at)
+    }
+}
+
+/// The root token has created the first logins, so a team of two has nobody else to ask. A person who holds the policy `root` is not enough.
+pub(super) fn without_approval(desk: &Desk<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
+    let is_root_token = desk.state.names_behind(desk.token).iter().all(|name| [ROOT, FOUNDER].contains(&name.as_str()));
+    if is_root_token && desk.holds_root() {
+        return confirm(desk, user);
+    }
+    Err(Rejection::Denied {
+        principal: desk.token.principal.to_string(),
+        capability: "confirm".into(),
+        subject: format!("user {user}"),
+        environment: SYSTEM.into(),
+        why: format!("it needs a second person. Ask for approval with `holdfast user confirm {user} --propose`"),
+    })
+}
+
+pub(super) fn confirm(desk: &Desk<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
+    let (state, now, name) = (desk.state, desk.context.stamp, user_principal(user));
+    state.identity.user(user).ok_or_else(|| Rejection::not_found("user", user))?;
+    if !state.areas.credentials.of(&name).is_some_and(|history| history.is_password_own) {
+        return Err(Rejection::invalid(format!(
+            "{user} has not chosen their own password: they must first accept the invitation, or run `holdfast user password {user} --current`"
+        )));
+    }
+    // The inviter may have created it before handing over the login.
+    let is_left_over = |token: &&Token| state.outlives_resets(token) && state.is_good_at(token, now) && state.names_behind(token).contains(&&name);
+    if state.confirmed_at(&name).is_none()
+        && let Some(token) = state.tokens().find(is_left_over)
+    {
+        return Err(Rejection::invalid(format!(
+            "a token of {user} does not depend on their password, so someone else may hold it: run `holdfast token revoke {}` first",
+            token.accessor
+        )));
+    }
+    let deleted = state.areas.administration.confirmed.keys().filter(|known| state.confirmed_at(known).is_none()).cloned().collect();
+    let history = credentials::resets_cleared(state, &name, now);
+    Ok(vec![recorded(AdministrationEvent::Confirmed { user: name, deleted }), history])
+}

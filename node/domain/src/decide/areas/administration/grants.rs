@@ -1,0 +1,144 @@
+//! Adds policies to a grantee, and removes them when a temporary grant expires.
+
+use super::holder::Holder;
+use super::recorded;
+use crate::areas::administration::{
+    AdministrationEvent, DELEGATION_TTL_MS, EXPIRING_GRANTS_MAX, GrantRecord, Grantee, PolicyGrant, TEMPORARY_GRANT_MS_MAX, Term,
+};
+use crate::decide::Desk;
+use crate::decide::policies::PROPOSE;
+use crate::event::Event;
+use crate::ids::{PolicyName, PrincipalName, Stamp};
+use crate::limits;
+use crate::policy::{Capability, ROOT};
+use crate::rejection::Rejection;
+use crate::state::State;
+use proto_time::duration;
+
+impl State {
+    /// The records that the leader has to remove.
+    #[must_use]
+    pub fn due_grants(&self, now: Stamp) -> Vec<&GrantRecord> {
+        let records = || self.areas.administration.grants();
+        let is_in_use = |record: &GrantRecord| {
+            Holder::of_record(self, record).is_some_and(|holder| holder.policies().contains(&record.policy))
+                || records().any(|other| other.to == record.to && other.policy == record.policy && other.term != Term::Requested)
+        };
+        records().filter(|record| record.term.expiry().map_or_else(|| !is_in_use(record), |expires| expires <= now)).collect()
+    }
+}
+
+pub(super) fn without_approval(desk: &Desk<'_>, grant: &PolicyGrant) -> Result<Vec<Event>, Rejection> {
+    let grant = normalized(desk.state, grant)?;
+    desk.permit_system(Capability::Identities, &grant.to.subject())?;
+    let flags = if grant.ttl_ms == 0 { PROPOSE.to_owned() } else { format!("--duration {} {PROPOSE}", duration::exact(grant.ttl_ms)) };
+    desk.check_grants_to(Some(&grant.to), &grant.policies, &[], &flags)?;
+    add(desk, &grant, &desk.token.principal, Vec::new())
+}
+
+pub(super) fn approved(desk: &Desk<'_>, grant: &PolicyGrant, requester: &PrincipalName) -> Result<Vec<Event>, Rejection> {
+    add(desk, grant, requester, requested(desk.state, grant, requester))
+}
+
+pub(super) fn delegate(desk: &Desk<'_>, grant: &PolicyGrant, requester: &PrincipalName) -> Result<Vec<Event>, Rejection> {
+    if grant.ttl_ms > 0 {
+        return Err(Rejection::invalid("a delegation has a fixed duration, and what it sets up is permanent: omit the time limit"));
+    }
+    let (state, expires) = (desk.state, desk.context.stamp.plus_ms(DELEGATION_TTL_MS));
+    let mut records = requested(state, grant, requester);
+    for name in &grant.policies {
+        let written = state.policy(name).ok_or_else(|| Rejection::not_found("policy", name))?.updated();
+        records.push(record(state, grant, name, requester, Term::Delegated { expires, written }));
+    }
+    Ok(vec![granted(state, grant, records)?])
+}
+
+pub(super) fn expire(state: &State, record: &GrantRecord, now: Stamp) -> Result<Vec<Event>, Rejection> {
+    if !state.due_grants(now).contains(&record) {
+        return Err(Rejection::not_found("expired grant to", &record.to));
+    }
+    let mut events = vec![ended(record)];
+    if let (Term::Temporary { .. }, Some(holder)) = (record.term, Holder::of_record(state, record)) {
+        // Also if the policy is gone already: the Vault API removes it without revoking tokens.
+        let others = holder.policies().iter().filter(|policy| **policy != record.policy);
+        events.extend(holder.with_policies(state, others.cloned().collect()));
+    }
+    Ok(events)
+}
+
+/// The grant without repeated policies, and with the stored spelling of an entity or group, for which permissions are checked.
+pub(super) fn normalized(state: &State, grant: &PolicyGrant) -> Result<PolicyGrant, Rejection> {
+    if !(1..=limits::TOKEN_POLICIES_MAX).contains(&grant.policies.len()) {
+        return Err(Rejection::invalid(format!("name 1 to {} policies to grant", limits::TOKEN_POLICIES_MAX)));
+    }
+    if grant.policies.iter().any(|policy| policy.as_str() == ROOT) {
+        return Err(Rejection::invalid("the policy root cannot be granted this way: use a break-glass profile for emergencies"));
+    }
+    if grant.ttl_ms > TEMPORARY_GRANT_MS_MAX {
+        return Err(Rejection::invalid(format!("a temporary grant lasts at most {}", duration::exact(TEMPORARY_GRANT_MS_MAX))));
+    }
+    let mut grant = grant.clone();
+    grant.policies.sort();
+    grant.policies.dedup();
+    if let Some(Holder::Entry(entry)) = Holder::find(state, &grant.to) {
+        grant.to = Grantee::of_entry(entry);
+    }
+    Ok(grant)
+}
+
+fn add(desk: &Desk<'_>, grant: &PolicyGrant, by: &PrincipalName, mut records: Vec<GrantRecord>) -> Result<Vec<Event>, Rejection> {
+    let (state, (kind, name)) = (desk.state, grant.to.parts());
+    let holder = Holder::find(state, &grant.to).ok_or_else(|| Rejection::not_found(kind, name))?;
+    if matches!(holder, Holder::Issuer(issuer) if issuer.is_directory()) && grant.ttl_ms > 0 {
+        return Err(Rejection::invalid("the tokens of an LDAP role would outlast the time limit: grant it to a group or an entity"));
+    }
+    let is_of_holder = |old: &&GrantRecord| old.entry == holder.entry_id() && (old.entry.is_some() || old.to == grant.to);
+    let (mut policies, mut events) = (holder.policies().to_vec(), Vec::new());
+    for policy in &grant.policies {
+        state.policy(policy).ok_or_else(|| Rejection::not_found("policy", policy))?;
+        let earlier = state.areas.administration.temporary().filter(is_of_holder).find(|old| old.policy == *policy);
+        events.extend(earlier.map(ended));
+        if !policies.contains(policy) {
+            policies.push(policy.clone());
+        } else if earlier.is_none() && grant.ttl_ms > 0 {
+            return Err(Rejection::invalid(format!("{} already has the policy {policy} without a time limit", grant.to)));
+        }
+        if grant.ttl_ms > 0 {
+            records.push(record(state, grant, policy, by, Term::Temporary { expires: desk.context.stamp.plus_ms(grant.ttl_ms) }));
+        }
+    }
+    if policies.len() > limits::TOKEN_POLICIES_MAX {
+        return Err(Rejection::Limit(format!("{} can have at most {} policies", grant.to, limits::TOKEN_POLICIES_MAX)));
+    }
+    events.push(granted(state, grant, records)?);
+    if policies != holder.policies() {
+        // Running programs keep their tokens, unless those would escape a deny rule.
+        let denies = grant.policies.iter().any(|policy| state.has_denials(policy));
+        events.extend(holder.with_policies(state, policies).into_iter().map(|event| match event {
+            Event::Identity(event) if !denies => Event::Identity(desk.keeping_tokens(event)),
+            other => other,
+        }));
+    }
+    Ok(events)
+}
+
+fn requested(state: &State, grant: &PolicyGrant, by: &PrincipalName) -> Vec<GrantRecord> {
+    let of_role = grant.policies.iter().filter(|_| matches!(grant.to, Grantee::Issuer(_) | Grantee::CertRole(_)));
+    of_role.map(|policy| record(state, grant, policy, by, Term::Requested)).collect()
+}
+
+fn record(state: &State, grant: &PolicyGrant, policy: &PolicyName, by: &PrincipalName, term: Term) -> GrantRecord {
+    let entry = Holder::find(state, &grant.to).and_then(Holder::entry_id);
+    GrantRecord { to: grant.to.clone(), entry, policy: policy.clone(), by: by.clone(), term }
+}
+
+fn granted(state: &State, grant: &PolicyGrant, records: Vec<GrantRecord>) -> Result<Event, Rejection> {
+    if state.areas.administration.grants().chain(&records).filter(|record| record.term != Term::Requested).count() > EXPIRING_GRANTS_MAX {
+        return Err(Rejection::Limit(format!("the limit of {EXPIRING_GRANTS_MAX} temporary grants is reached: wait until some expire")));
+    }
+    Ok(recorded(AdministrationEvent::Granted { subject: grant.to.subject(), records }))
+}
+
+fn ended(record: &GrantRecord) -> Event {
+    recorded(AdministrationEvent::Ended { subject: record.to.subject(), record: Box::new(record.clone()) })
+}

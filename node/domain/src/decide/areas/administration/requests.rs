@@ -1,0 +1,147 @@
+//! Administration as a kind of change request: who proposes and approves it, and what applying it does.
+
+use super::holder::Holder;
+use super::{confirmation, grants};
+use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
+use crate::decide::{Desk, FOUNDER};
+use crate::decide::two_people::next_login;
+use crate::event::Event;
+use crate::identity::user_principal;
+use crate::ids::{PrincipalName, Stamp};
+use crate::policy::{Capability, ROOT};
+use crate::rejection::{Rejection, SYSTEM};
+use crate::state::State;
+use crate::token::Token;
+
+/// Checks a proposal, and returns what is stored for review.
+pub(in crate::decide) fn reviewed(desk: &Desk<'_>, change: &AdminChange) -> Result<AdminChange, Rejection> {
+    let request = match &change.request {
+        AdminRequest::Grant(grant) => AdminRequest::Grant(grants::normalized(desk.state, grant)?),
+        AdminRequest::Delegate(grant) => AdminRequest::Delegate(grants::normalized(desk.state, grant)?),
+        AdminRequest::Confirm(user) => AdminRequest::Confirm(user.clone()),
+    };
+    let change = AdminChange { reviewed: versions(desk.state, &request), request };
+    permit_request(desk, &change)?;
+    if matches!(change.request, AdminRequest::Delegate(_)) && !desk.is_own_login() {
+        return Err(Rejection::invalid("a delegation is for a login, and this token does not come from one: run `holdfast login`"));
+    }
+    effects(desk, &change, &desk.token.principal)?;
+    Ok(change)
+}
+
+/// Administrators of the grantee propose and apply. So does everyone for their own login.
+pub(in crate::decide) fn permit_request(desk: &Desk<'_>, change: &AdminChange) -> Result<(), Rejection> {
+    let target = change.request.target();
+    let is_own = match &target {
+        Grantee::User(name) => user_principal(name) == desk.token.principal,
+        other => desk.state.entity_of(desk.token).is_some_and(|(entry, _)| Grantee::of_entry(entry) == *other),
+    };
+    if is_own && desk.is_own_login() && !matches!(change.request, AdminRequest::Delegate(_)) {
+        return Ok(());
+    }
+    desk.permit_system(Capability::Identities, &target.subject()).map(drop)
+}
+
+pub(in crate::decide) fn permit_approval(desk: &Desk<'_>, change: &AdminChange) -> Result<(), Rejection> {
+    approver_needs(change).iter().try_for_each(|(capability, subject)| desk.permit_system(*capability, subject).map(drop))
+}
+
+/// What administration demands of an approver, beyond being another person than the requester.
+pub(in crate::decide) fn check_independent(
+    desk: &Desk<'_>,
+    change: &AdminChange,
+    requester: (&PrincipalName, &[PrincipalName]),
+) -> Result<(), Rejection> {
+    let Some(why) = why_dependent(desk.state, change, requester, &desk.token.principal, desk.context.stamp) else { return Ok(()) };
+    Err(Rejection::Denied {
+        principal: desk.token.principal.to_string(),
+        capability: "approve".into(),
+        subject: format!("the request for {}", change.request.target()),
+        environment: SYSTEM.into(),
+        why: format!("{why}: ask another administrator"),
+    })
+}
+
+/// Whether an approval of `who` is still valid.
+pub(in crate::decide) fn could_approve(
+    state: &State,
+    change: &AdminChange,
+    requester: (&PrincipalName, &[PrincipalName]),
+    who: &PrincipalName,
+    now: Stamp,
+) -> bool {
+    let needs = approver_needs(change);
+    let may = |token: &Token| needs.iter().all(|(capability, subject)| state.token_could(token, *capability, None, subject));
+    has_token(state, who, now, may) && why_dependent(state, change, requester, who, now).is_none()
+}
+
+pub(in crate::decide) fn check_fresh(state: &State, change: &AdminChange) -> Result<(), Rejection> {
+    if versions(state, &change.request) == change.reviewed {
+        return Ok(());
+    }
+    let what = if change.request.grant().is_some() { " or a requested policy" } else { "" };
+    Err(Rejection::Conflict {
+        path: format!("{}{what}", change.request.target()),
+        found: "a newer version".into(),
+        expected: "the one that was proposed: propose it again".into(),
+    })
+}
+
+pub(in crate::decide) fn effects(desk: &Desk<'_>, change: &AdminChange, requester: &PrincipalName) -> Result<Vec<Event>, Rejection> {
+    match &change.request {
+        AdminRequest::Grant(grant) => grants::approved(desk, grant, requester),
+        AdminRequest::Delegate(grant) => grants::delegate(desk, grant, requester),
+        AdminRequest::Confirm(user) => confirmation::confirm(desk, user),
+    }
+}
+
+fn approver_needs(change: &AdminChange) -> Vec<(Capability, String)> {
+    let subject = change.request.target().subject();
+    let mut needs = vec![(Capability::Approve, subject.clone()), (Capability::Identities, subject)];
+    let policies = change.request.grant().into_iter().flat_map(|grant| &grant.policies);
+    needs.extend(policies.map(|policy| (Capability::Policies, policy.to_string())));
+    needs
+}
+
+fn why_dependent(
+    state: &State,
+    change: &AdminChange,
+    (requester, makers): (&PrincipalName, &[PrincipalName]),
+    approver: &PrincipalName,
+    now: Stamp,
+) -> Option<String> {
+    let person = state.person(approver).with_tokens(now);
+    let mut behind_request = state.person(requester).through(makers).possible_users();
+    if let AdminRequest::Confirm(user) = &change.request {
+        let name = user_principal(user);
+        let confirmed = state.person(&name);
+        if let Some(why) = confirmed.why_same(&person) {
+            return Some(format!("{approver} cannot vouch for {user}, because {why}"));
+        }
+        behind_request.extend(confirmed.possible_users());
+    }
+    // Elsewhere a common creator is accepted. Here they could give themselves any policy with two logins, unless they may grant it anyway.
+    let has_nothing_to_gain =
+        |name: &PrincipalName| [ROOT, FOUNDER].contains(&name.as_str()) || has_token(state, name, now, |token| state.is_unrestricted(token));
+    let is_harmless = |name: &PrincipalName| state.areas.entities.all_logins_of(name).iter().any(has_nothing_to_gain);
+    if let Some(common) = person.possible_users().iter().find(|name| behind_request.contains(*name) && !is_harmless(name)) {
+        return Some(format!("{common} created or reset the logins on both sides of this request"));
+    }
+    let controls = |name: &&PrincipalName| !is_harmless(name) && has_token(state, name, now, |token| state.may_log_in_as(token, approver));
+    behind_request.iter().find(controls).map(|name| format!("{name} controls who can log in as {approver}"))
+}
+
+/// Whether the next login of `who`, or a valid token of theirs, passes the test.
+fn has_token(state: &State, who: &PrincipalName, now: Stamp, test: impl Fn(&Token) -> bool) -> bool {
+    next_login(&state.identity, who).and_then(|_| state.next_login_token(who)).is_some_and(|token| !state.is_disabled(&token) && test(&token))
+        || state.tokens().any(|token| token.principal == *who && state.is_good_at(token, now) && test(token))
+}
+
+fn versions(state: &State, request: &AdminRequest) -> [u8; 32] {
+    let of_target = Holder::find(state, &request.target()).map_or([0; 2], Holder::version);
+    let policies = request.grant().into_iter().flat_map(|grant| &grant.policies);
+    // A policy that is deleted and written again repeats its version, but not its time.
+    let of_policies = policies.map(|name| state.policy(name).map_or(0, |policy| policy.updated().0));
+    let bytes: Vec<u8> = of_target.into_iter().chain(of_policies).flat_map(u64::to_be_bytes).collect();
+    *blake3::hash(&bytes).as_bytes()
+}

@@ -1,0 +1,16 @@
+//! Operations that grant policies and confirm logins, directly or through a change request.
+
+macro_rules! administration {
+    ($($before:tt)*) => {
+        table! { $($before)*
+            /// Add policies to a user, machine, entity, group or login role, permanently or for a limited time.
+            PolicyGrant = 980 "policy.grant" Identities AccessChange Never NotReplayed,
+            /// Remove the record of a temporary grant or a delegation, because it has expired or was replaced.
+            PolicyGrantEnd = 981 "policy.grant-end" nothing Progress Admin,
+            /// List temporary grants and delegations.
+            PolicyGrantList = 982 "policy.grants" Identities Query Allowed,
+            /// Confirm that a login is independent of those who invited or reset it. Without an approval, only the root token may.
+            UserConfirm = 983 "user.confirm" Identities Action Never,
+        }
+    };
+}

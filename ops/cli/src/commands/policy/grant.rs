@@ -1,0 +1,70 @@
+//! `holdfast policy grant` and `holdfast policy expiring`.
+
+use clap::Args;
+use proto_client::v1::{self, admin_request::Kind};
+use serde_json::json;
+
+use crate::{
+    commands::change::Proposal,
+    exit::{Doing, Failure},
+    output::{table, time},
+    settings::Session,
+};
+
+/// Add policies to a login or group. Propose those that you do not hold.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast policy grant billing --to group/payments
+  holdfast policy grant on-call --to user/ana --duration 4h --propose --reason INC-7
+  holdfast policy grant billing --to machine/billing --delegate --propose")]
+pub(crate) struct Grant {
+    /// The policies.
+    #[arg(value_name = "POLICY", required = true, value_delimiter = ',')]
+    policies: Vec<String>,
+    /// Who gets them. The kind is user, machine, entity, group, issuer or cert-role.
+    #[arg(long, value_name = "KIND/NAME")]
+    to: String,
+    /// Remove them after this time.
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    duration: Option<u64>,
+    /// Ask to create it with these policies yourself, or to issue its credentials or add members.
+    #[arg(long, requires = "propose", conflicts_with = "duration")]
+    delegate: bool,
+    #[command(flatten)]
+    proposal: Proposal,
+}
+
+impl Grant {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let Grant { policies, to, duration, delegate, proposal } = self;
+        let client = session.client().await?;
+        let request = v1::GrantPoliciesRequest { grantee: to.clone(), policies: policies.clone(), ttl_ms: duration.unwrap_or(0) };
+        if proposal.propose {
+            let admin = Some(v1::AdminRequest { kind: Some(if delegate { Kind::Delegate(request) } else { Kind::Grant(request) }) });
+            return proposal.submit(session, &client, v1::ProposeChangeRequest { admin, ..Default::default() }).await;
+        }
+        let what = format!("{} to {to}", policies.join(", "));
+        let index = client.administration().grant(request).await.doing(|| format!("grant {what}"))?.index;
+        let limit = duration.map_or_else(String::new, |ms| format!(" for {}", proto_time::duration::exact(ms)));
+        let when = if to.starts_with("group/") || to.starts_with("entity/") { "" } else { "; it applies from the next login" };
+        session.out.done(&json!({ "grantee": to, "policies": policies, "index": index }), &format!("granted {what}{limit}{when}"))
+    }
+}
+
+pub(super) async fn list(session: &Session) -> Result<(), Failure> {
+    let answer = session.client().await?.administration().list_grants(v1::ListPolicyGrantsRequest {}).await;
+    let grants = answer.doing(|| "list the temporary grants".to_owned())?.grants;
+    let document = |grant: &v1::ExpiringGrant| {
+        json!({
+            "grantee": grant.grantee,
+            "policy": grant.policy,
+            "kind": grant.kind,
+            "requested_by": grant.requested_by,
+            "expires": time::utc(grant.expires_at_ms),
+        })
+    };
+    session.out.show(&json!({ "grants": grants.iter().map(document).collect::<Vec<_>>() }), |out| {
+        let row = |grant: v1::ExpiringGrant| [grant.grantee, grant.policy, grant.kind, grant.requested_by, time::local(grant.expires_at_ms)];
+        table::rows(out, &["GRANTEE", "POLICY", "KIND", "REQUESTED BY", "EXPIRES"], grants.iter().cloned().map(row))
+    })
+}

@@ -1,0 +1,37 @@
+//! `holdfast user confirm`.
+
+use clap::Args;
+use proto_client::v1::{self, admin_request::Kind};
+use serde_json::json;
+
+use crate::{
+    commands::change::Proposal,
+    exit::{Doing, Failure},
+    settings::Session,
+};
+
+/// Confirm that a user is independent of who invited or reset them, so that they can approve each other's requests.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast user confirm ben --propose
+
+Another administrator checks with the user, and approves. Only the root token needs no approval.")]
+pub(crate) struct Confirm {
+    /// The user name.
+    name: String,
+    #[command(flatten)]
+    proposal: Proposal,
+}
+
+impl Confirm {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let Confirm { name, proposal } = self;
+        let (client, request) = (session.client().await?, v1::ConfirmUserRequest { name: name.clone() });
+        if proposal.propose {
+            let admin = Some(v1::AdminRequest { kind: Some(Kind::Confirm(request)) });
+            return proposal.submit(session, &client, v1::ProposeChangeRequest { admin, ..Default::default() }).await;
+        }
+        let index = client.administration().confirm_user(request).await.doing(|| format!("confirm user {name}"))?.index;
+        session.out.done(&json!({ "name": name, "index": index }), &format!("confirmed that {name} is an independent person"))
+    }
+}
