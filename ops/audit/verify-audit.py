@@ -5,6 +5,7 @@
     verify-audit.py --keys KEYS --proof FILE --checkpoint FILE     a consistency proof from a checkpoint that you kept
     verify-audit.py --keys KEYS --checkpoint FILE [--bundle FILE]  a checkpoint, and an export against it
     verify-audit.py --keys KEYS --report DIR                       the folder of a report
+    verify-audit.py --keys KEYS --report DIR --bundle FILE         also recomputes its approvals from a full export
 
 With --policy FILE, a quorum of the outside witnesses in that file must also have cosigned the checkpoints.
 The files must not contradict each other, and a report must be linked to each --checkpoint by a proof or an export.
@@ -19,11 +20,13 @@ import argparse
 import base64
 import functools
 import hashlib
+import itertools
 import json
 import re
 import runpy
 import struct
 import sys
+from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -388,20 +391,25 @@ def chain_verifier() -> dict[str, Any]:
     return runpy.run_path(str(chain_script()))
 
 
-def verify_bundle(path: Path, checkpoint: Checkpoint) -> str:
-    chain_verifier()["verify"](path, None, False)
-    edge: list[bytes] = []  # the complete subtrees, largest first
-    count = total = 0
+def leaves_in(path: Path) -> Iterator[tuple[int, bytes]]:
     with path.open("rb") as bundle:
         for _ in ("header", "its check"):
             bundle.readline()
         for seq, leaf, _ in chain_verifier()["frames"](bundle):
-            total += 1
-            if checkpoint.first <= seq <= checkpoint.last:
-                edge.append(sha256(b"\x00" + leaf))
-                count += 1
-                while len(edge) > bin(count).count("1"):
-                    edge[-2:] = [node(*edge[-2:])]
+            yield seq, leaf
+
+
+def verify_bundle(path: Path, checkpoint: Checkpoint) -> str:
+    chain_verifier()["verify"](path, None, False)
+    edge: list[bytes] = []  # the complete subtrees, largest first
+    count = total = 0
+    for seq, leaf in leaves_in(path):
+        total += 1
+        if checkpoint.first <= seq <= checkpoint.last:
+            edge.append(sha256(b"\x00" + leaf))
+            count += 1
+            while len(edge) > bin(count).count("1"):
+                edge[-2:] = [node(*edge[-2:])]
     require(count == checkpoint.size, f"it has only {count} of the records of {checkpoint}")
     root = functools.reduce(lambda right, left: node(left, right), reversed(edge))
     require(root == checkpoint.root, "its records do not lead to the root hash of the checkpoint")
@@ -445,6 +453,124 @@ def verify_report(folder: Path, keys: Keys | None, controls: str | None = None) 
         require(head in read_text(folder / record["proof"]), f"the proof of record {seq} is not for checkpoint.txt")
         require("seq" in proven and proven.items() <= record.items(), f"record {seq} in report.json differs from its proof")
     return f"{len(listed)} files are as {seal['actor']!a} recorded them at {seal['time']}, and {len(records)} records are proven"
+
+
+# --- The check change-approvals ---
+OPERATIONS = {
+    10: "secret.put", 11: "secret.patch", 13: "secret.set-metadata", 17: "secret.rollback", 18: "secret.delete",
+    19: "secret.undelete", 20: "secret.destroy", 21: "secret.copy", 22: "secret.move", 23: "secret.transact",
+    180: "promotion.plan", 182: "promotion.approve", 184: "promotion.apply", 314: "rotation.finished",
+    960: "change.rule-set", 961: "change.rule-remove", 963: "change.propose", 965: "change.approve",
+    968: "change.apply", 971: "change.exception",
+}  # fmt: skip
+
+
+class Step(NamedTuple):
+    """The record of a successful operation. `call` is its request id, and `secret` is 0 unless it changed one."""
+
+    seq: int
+    time: str
+    call: bytes
+    actor: str
+    has_token: bool
+    operation: str
+    environment: str
+    paths: list[str]
+    version: int
+    secret: int
+
+    def request(self) -> str:
+        return f"promotion-{self.version}" if self.operation.startswith("promotion.") else self.paths[0]
+
+
+def destination_of_move(leaf: bytes) -> str:
+    """The event follows five texts. After its length and three bytes, it has the environment and both paths in bincode."""
+    offset, text = 96, b""
+    for _ in range(5):
+        offset += 4 + struct.unpack_from(">I", leaf, offset)[0]
+    offset += 7
+    for _ in range(3):
+        start, size = (offset + 1, leaf[offset]) if leaf[offset] < 251 else (offset + 3, leaf[offset + 1] | leaf[offset + 2] << 8)
+        text, offset = leaf[start : start + size], start + size
+    return text.decode()
+
+
+def steps_in(path: Path, records: range) -> Iterator[Step]:
+    for seq, leaf in leaves_in(path):
+        number, outcome, version, secret, accessor, call = struct.unpack_from(">HHQQ8x12s16s", leaf, 40)
+        if seq in records and number in OPERATIONS and outcome == 0:
+            one, name = decode_record(leaf), OPERATIONS[number]
+            paths = [one["subject"], destination_of_move(leaf)] if secret and name == "secret.move" else [one["subject"]]
+            yield Step(seq, one["time"], call, one["actor"], any(accessor), name, one["environment"], paths, version, secret)
+
+
+class Approvals:
+    """Replays rules, requests and writes. It counts the `approve` records itself, instead of relying on the server's count."""
+
+    def __init__(self, steps: Iterable[Step], since: str | None = None, until: str | None = None) -> None:
+        self.rules: dict[tuple[str, str], int] = {}
+        self.requests: dict[str, tuple[str, set[str]]] = {}
+        self.examined = 0
+        self.failures: list[str] = []
+        for _, group in itertools.groupby(steps, lambda step: (step.call, step.actor)):
+            call = list(group)
+            if until and call[0].time >= until:
+                break
+            applied = {step.request() for step in call if step.operation.endswith(".apply") and not step.secret}
+            approvals = max((len(self.requests.pop(name)[1]) for name in applied if name in self.requests), default=0)
+            excepted = {(step.environment, step.paths[0]) for step in call if step.operation == "change.exception"}
+            for step in call:
+                if step.time >= (since or "") and not (until and step.time >= until):
+                    self.examine(step, approvals, excepted)
+                self.note(step)
+
+    def required(self, step: Step, path: str) -> int:
+        if step.secret:
+            covering = (key for key in self.rules if key[0] == step.environment and path.startswith(key[1]))
+            return max((self.rules[key] for key in covering), default=0)
+        old = self.rules.get((step.environment, path), 0)
+        is_lowered = step.operation == "change.rule-set" and 0 < step.version < old
+        return old if is_lowered or step.operation == "change.rule-remove" else 0
+
+    def examine(self, step: Step, approvals: int, excepted: set[tuple[str, str]]) -> None:
+        required = {path: self.required(step, path) for path in step.paths}
+        self.examined += any(required.values())
+        for path, needed in required.items():
+            # Only rotation and pulls write without a token.
+            is_excepted = step.secret and (not step.has_token or (step.environment, path) in excepted)
+            if approvals < needed and not is_excepted:
+                what = f"{step.operation} of {step.environment}:{path} by {step.actor}"
+                self.failures.append(f"Record {step.seq}: {what} had {approvals} of {needed} approvals.")
+                return
+
+    def note(self, step: Step) -> None:
+        if step.operation == "change.rule-set" and step.version:
+            self.rules[step.environment, step.paths[0]] = step.version
+        elif step.operation == "change.rule-remove":
+            self.rules.pop((step.environment, step.paths[0]), None)
+        elif step.operation in ("change.propose", "promotion.plan"):
+            self.requests[step.request()] = step.actor, set()
+        elif step.operation.endswith(".approve") and step.request() in self.requests:
+            requester, approvers = self.requests[step.request()]
+            approvers.update({step.actor} - {requester})
+
+
+def verify_approvals(folder: Path, bundle: Path) -> str:
+    """The export has been verified against the report's checkpoint."""
+    report, head = json.loads((folder / "report.json").read_bytes()), checkpoints_in(folder / "checkpoint.txt")[0]
+    stated = report.get("checks", {}).get("change-approvals")
+    asked = [one for one in report["questions"].values() if one.get("test", {}).get("check") == "change-approvals"]
+    if stated is None:
+        require(all(one["verdict"] != "pass" for one in asked), "it claims that changes were approved, but lacks that check")
+        return ""
+    oldest, period = report["period"]["oldest_record"], report["requested"]
+    found = Approvals(steps_in(bundle, range(oldest, head.last + 1)), period["since"], period["until"])
+    for name, value in {"examined": found.examined, "failed": len(found.failures), "failures": found.failures[:20]}.items():
+        require(stated[name] == value, f"checks.change-approvals.{name} is {stated[name]!a}, but the records give {value!a}")
+    can_pass = oldest == 1 and (found.rules or found.examined)
+    allowed = ["exception"] if found.failures else ["exception", "not-covered", "pass" if can_pass else ""]
+    require(all(one["verdict"] in allowed for one in asked), "the records contradict its verdict on change_approvals")
+    return f"; the approvals of changes were recomputed (examined: {found.examined}, not approved: {len(found.failures)})"
 
 
 # --- One verdict over all files ---
@@ -520,8 +646,8 @@ def arguments() -> argparse.Namespace:
     given = parser.parse_args()
     if not (given.proof or given.checkpoint or given.report):
         parser.error("give --proof, --checkpoint or --report")
-    if (given.checkpoint and not given.keys) or (given.bundle and not given.checkpoint):
-        parser.error("--checkpoint needs --keys, and --bundle needs --checkpoint")
+    if (given.checkpoint and not given.keys) or (given.bundle and not (given.checkpoint or given.report)):
+        parser.error("--checkpoint needs --keys, and --bundle needs --checkpoint or --report")
     if given.policy and not given.keys:
         parser.error("--policy needs --keys")
     if given.bundle and not chain_script().exists():
@@ -547,7 +673,7 @@ def main() -> int:
             reports[path], ends[path] = verify_report(path, keys, given.controls), history.add_report(path)
             kept += checkpoints_in(path / "checkpoint.txt") if kept else []
         for path in given.bundle:
-            for checkpoint in kept:
+            for checkpoint in kept or [checkpoints_in(folder / "checkpoint.txt")[0] for folder in given.report]:
                 print(f"{path}: valid: {verify_bundle(path, checkpoint)}")
             history.add_export(list(ends.values()))
         for path in given.proof:
@@ -557,7 +683,8 @@ def main() -> int:
             for other in given.checkpoint:
                 why = f"it is not linked to {other}: add --proof with a consistency proof between that and its checkpoint.txt"
                 require(history.are_linked(ends[path], ends[other]), why)
-            print(f"{path}: valid: {claim}; its counts and its page were not recomputed")
+            approvals = verify_approvals(path, given.bundle[0]) if given.bundle else ""
+            print(f"{path}: valid: {claim}{approvals}; its counts and its page were not recomputed")
         for path in given.policy:
             of_reports = [folder / name for folder in given.report for name in ("checkpoint.txt", "report.tlog-proof")]
             print(f"{path}: valid: {verify_witnesses(WitnessPolicy(path), given.checkpoint + given.proof + of_reports)}")
