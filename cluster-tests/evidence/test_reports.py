@@ -208,6 +208,8 @@ class Verdicts(ReportCase):
         questions = self.report(period)
         # This test needs root tokens. In test_report_inventory.py, `privileges` passes without them.
         self.assertEqual(questions.pop("privileges")["exceptions"], 2)
+        # No folder is protected here. In test_change_approvals.py, it passes and fails.
+        self.assertEqual(questions.pop("change_approvals")["verdict"], "not-covered")
         self.assertEqual({name: one["note"] for name, one in questions.items() if one["verdict"] != "pass"}, {})
 
         self.people = [self.user(name, "--policy $APP") for name in ("ana", "ben", "cleo")]
@@ -234,7 +236,7 @@ class Verdicts(ReportCase):
         self.assertIn("development:vital/*", self.read("report/permissions.csv"))
 
         self.restart_with_faults()
-        self.assertEqual(self.having("exception", self.report("")), set(QUESTIONS) - absent - lost)
+        self.assertEqual(self.having("exception", self.report("")), set(QUESTIONS) - absent - lost - {"change_approvals"})
         controls = json.loads(self.read("report/report.json"))["controls_digest"]
         self.sh(f"holdfast audit export --out all && holdfast audit verify --report report --controls {controls} --bundle all")
 

@@ -99,6 +99,7 @@ class Recounts(Case):
             self.sh(f"{verifier} --keys earlier/keys --report earlier/report")
         said = self.sh("holdfast audit verify --keys earlier/keys --report earlier/report --bundle earlier/all.hfj")
         self.assertIn("counts and verdicts were recomputed", said)
+        self.sh(f"{VERIFIERS[1]} --keys earlier/keys --report earlier/report --bundle earlier/all.hfj")
         self.report()
         for table in (self.home / "earlier/report").glob("*.csv"):
             titles = table.read_text().splitlines()[0]

@@ -12,6 +12,7 @@ GROUPS = {
         "--allow=production:web/*:list,promote",
     ],
     "web-leads": ["--allow=*:web/*:approve", "--allow=*:*:audit"],
+    "access-admins": ["--allow=*:*:identities,policies,approve"],
     "ledger": ["--allow=production:ledger/*:read"],
     "vault-door": ["--allow=production:door/*:read", "--when=mfa"],
     **{f"wide-{method}": [f"--allow=production:{folder}/*:read" for folder in ("used", "unused")] for method in METHODS},
@@ -37,4 +38,5 @@ TEAMS = {method: _team(method) for method in METHODS}
 # An administrator cannot change a policy that she holds, and the company's first one holds them all.
 SECOND_ADMINISTRATOR = Person("sam", "password", ["administrators"])
 DEVELOPERS = [Person("devi", "oidc", ["web"]), Person("lee", "oidc", ["web-leads"])]
-PEOPLE = [SECOND_ADMINISTRATOR, *DEVELOPERS, *(person for team in TEAMS.values() for person in team.values())]
+ACCESS_ADMINISTRATORS = [Person("ivy", "oidc", ["access-admins"]), Person("max", "oidc", ["access-admins"])]
+PEOPLE = [SECOND_ADMINISTRATOR, *ACCESS_ADMINISTRATORS, *DEVELOPERS, *(person for team in TEAMS.values() for person in team.values())]

@@ -42,7 +42,7 @@ GROUPS: Groups = {
     "sre": ["--allow=production:*:read,list"],
 }
 
-# A local user, who has every capability but not the policy `root`. She is in every group, so that she may grant its policy.
+# A local user, who has every capability but not the policy `root`. She is in every group.
 ADMINISTRATOR = "ada"
 CAPABILITIES = (
     "read,create,update,list,metadata,delete,destroy,promote,approve,scan,audit,governance,"

@@ -192,7 +192,7 @@ fn whoever_may_do_something_holds_the_capability_that_the_operation_is_mapped_to
 
 /// Whether it depends on who the caller is, and on no capability.
 fn is_by_identity(operation: &Operation) -> bool {
-    break_glass::BY_NAME.contains(operation) || pipelines::BY_RUN.contains(operation)
+    *operation == Operation::UserConfirm || break_glass::BY_NAME.contains(operation) || pipelines::BY_RUN.contains(operation)
 }
 
 /// What is not for everybody with a token though no one capability decides: founding again, and plans, which are for whom they concern.
@@ -207,9 +207,10 @@ fn every_capability_that_the_map_names_is_held_by_somebody_in_the_table_who_may_
     }
 }
 
-/// What needs two rights that nobody in the table has together.
+/// What needs two rights that nobody in the table has together, or the root token itself.
 const ROOTS: &[Operation] = &[
     Operation::PolicySimulate,
+    Operation::UserConfirm,
     Operation::SnapshotRestore,
     Operation::SchedulePut,
     Operation::PipelinePut,

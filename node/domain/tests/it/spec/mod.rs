@@ -4,6 +4,7 @@
 
 mod access;
 mod acl;
+mod administration;
 mod archive;
 mod audit_streams;
 mod break_glass;
@@ -79,5 +80,6 @@ const AREAS: &[matrix::OfArea] = &[
     identity::lockout::of_operation,
     vault_actions::of_operation,
     people::of_operation,
+    administration::of_operation,
     exposures::of_operation,
 ];

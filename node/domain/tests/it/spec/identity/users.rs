@@ -290,6 +290,9 @@ fn nobody_gives_a_user_or_machine_more_than_he_may_himself() {
     let world = given(a_user()).and(granted("eve", "identities", "*"));
     let world = a_machine().into_iter().fold(world, World::and);
     world
+        .when("eve", set_grants("ana", gives(&["readers", "of-eve"])))
+        .then_is_done()
+        .and(done(set_grants("ana", gives(&["of-eve"]))))
         .when("eve", set_grants("ana", gives(&["readers"])))
         .then_denies(told)
         .when("eve", set_machine(&["readers"]))

@@ -1,0 +1,102 @@
+//! Temporary grants expire, and the stored forms do not change. `ops/cli/e2e/test_administration.py` tests the requests.
+
+use super::break_glass::{by, create_user, identity, logged_in};
+use super::*;
+use crate::golden::{assert_golden, hex};
+use matrix::samples::Sample;
+use matrix::ways::Way;
+use node_domain::areas::administration::{
+    AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow, AdministrationUpkeep,
+    GrantRecord, Grantee, PolicyGrant, Term,
+};
+use node_domain::areas::changes::Change;
+use node_domain::areas::entities::EntityId;
+use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::identity::{IdentityCommand, PasswordChange};
+use node_domain::ids::{IdentityName, Stamp};
+use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::{Command, Event};
+use proto_record::codec::{self, Kind};
+
+const TTL_MS: u64 = 60_000;
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    let sample = match operation {
+        Operation::PolicyGrant => Sample::Asked(with_guest(AdministrationCommand::Grant(grant()))),
+        Operation::PolicyGrantList => Sample::Asked(with_guest(AdministrationCommand::ListGrants)),
+        Operation::UserConfirm => Sample::Asked(with_guest(AdministrationCommand::Confirm(guest()))),
+        Operation::PolicyGrantEnd => Sample::Itself(Box::new(|world| {
+            world.establish_all([with_guest(AdministrationCommand::Grant(grant()))]);
+            expire_after(2 * TTL_MS)(world)
+        })),
+        _ => return None,
+    };
+    Some((sample, Vec::new()))
+}
+
+fn guest() -> IdentityName {
+    IdentityName::parse("guest").unwrap()
+}
+
+fn grant() -> PolicyGrant {
+    PolicyGrant { to: Grantee::User(guest()), policies: vec![policy("shared")], ttl_ms: TTL_MS }
+}
+
+/// First creates a user who has chosen their own password.
+fn with_guest(command: AdministrationCommand) -> Request {
+    Box::new(move |world| {
+        members::all_understand(MAINTENANCE_LEVEL)(world);
+        world.establish_all([put_policy("guests", vec![rule("list", "none")]), create_user("guest", &["guests"])]);
+        logged_in("guest")(world);
+        let user = world.state.identity().user(&guest()).unwrap();
+        let change = PasswordChange { name: guest(), password: user.password.clone().unwrap(), proven: Some(user.credential) };
+        by("guest", identity(IdentityCommand::SetPassword(change)))(world);
+        Command::Area(Box::new(AreaCommand::Administration(command)))
+    })
+}
+
+fn expire_after(ms: u64) -> Request {
+    Box::new(move |world| {
+        world.now = world.now.plus_ms(ms);
+        let record = Box::new(world.state.areas().administration.grants().next().unwrap().clone());
+        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Administration(AdministrationUpkeep::Expire(record)))))
+    })
+}
+
+#[test]
+fn a_temporary_grant_is_removed_with_its_tokens_when_it_expires_and_not_before() {
+    let world = given([done(put_policy("shared", vec![])), done(with_guest(AdministrationCommand::Grant(grant()))), logged_in("guest")]);
+    let world = world.when("root", expire_after(0)).then_fails_with("expired grant to user/guest does not exist");
+    assert!(world.state.token(&world.credential("guest")).unwrap().policies.contains(&policy("shared")));
+    let world = world.when("root", expire_after(2 * TTL_MS)).then_is_done();
+    assert!(world.state.token(&world.credential("guest")).is_none());
+    assert_eq!(world.state.identity().user(&guest()).unwrap().grants.policies, [policy("guests")]);
+    assert_eq!(world.state.areas().administration.grants().count(), 0);
+}
+
+#[test]
+fn events_rows_and_requests_keep_their_bytes() {
+    let terms = [Term::Temporary { expires: Stamp(1) }, Term::Delegated { expires: Stamp(2), written: Stamp(3) }, Term::Requested];
+    let grantees = ["user/a", "machine/a", "entity/a", "group/a", "issuer/a", "cert-role/a"].map(|text| Grantee::parse(text).unwrap());
+    let record = |(to, term)| GrantRecord { to, entry: Some(EntityId([1; 16])), policy: policy("p"), by: principal("ana"), term };
+    let records: Vec<_> = grantees.into_iter().zip(terms.into_iter().cycle()).map(record).collect();
+    let rows = [AdministrationRow::Grant(records[0].clone()), AdministrationRow::Confirmed(principal("ben"), Stamp(4))];
+    let mut loaded = Administration::default();
+    for row in &rows {
+        loaded.take(row.clone());
+    }
+    assert_eq!(loaded.rows().collect::<Vec<_>>(), rows);
+    let events = [
+        AdministrationEvent::Ended { subject: "a".into(), record: Box::new(records[0].clone()) },
+        AdministrationEvent::Granted { subject: "a".into(), records },
+        AdministrationEvent::Confirmed { user: principal("ben"), deleted: vec![principal("cleo")] },
+    ];
+    let events = events.map(|event| codec::encode(Kind::Event, &Event::Area(AreaEvent::Administration(event))));
+    let requests = [AdminRequest::Grant(grant()), AdminRequest::Delegate(grant()), AdminRequest::Confirm(guest())];
+    let changes = requests.map(|request| Change::Admin(AdminChange::from(request)));
+    let mut lines: Vec<_> = events.iter().enumerate().map(|(index, bytes)| (format!("Event/{index}"), hex(bytes))).collect();
+    lines.extend(rows.iter().enumerate().map(|(index, row)| (format!("Row/{index}"), hex(&codec::encode(Kind::Row, row)))));
+    lines.extend(changes.iter().map(|change| (format!("Change/{}", change.kind()), hex(&codec::encode(Kind::Row, change)))));
+    assert_golden("administration", &lines);
+}

@@ -1,0 +1,142 @@
+"""Administrators who may read no secret grant policies and confirm logins by approving each other's requests."""
+
+import re
+
+from command_support import CommandCase
+from harness import Cluster, until
+from http_support import request
+
+DENIED = 4
+
+
+class Administration(CommandCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.node = Cluster(1, "login.password_memory_kib=8192")
+        cls.addClassCleanup(cls.node.stop)
+
+    def start_cluster(self):
+        return self.node
+
+    def setUp(self):
+        """`by ada …` runs a command as the user $APP-ada. The policy $APP reads one secret."""
+        super().setUp()
+        self.write("password", "a long phrase for the test 47")
+        self.write("functions", 'by() { holdfast --token-file "$1" "${@:2}"; }; set -e')
+        self.variables |= {"HOLDFAST_YES": "true", "BASH_ENV": str(self.home / "functions")}
+        self.sh("""holdfast put $APP/key --generate 32; holdfast policy put $APP --allow "development:$APP/*:read"
+            holdfast policy put access --allow '*:*:identities,policies,approve,tokens'""")
+        for name in ("ada", "abe"):
+            self.sh(f"holdfast user create $APP-{name} --policy access --password-file password")
+            self.log_in(name)
+
+    def log_in(self, name):
+        self.sh(f"rm -f {name}; holdfast login $APP-{name} --password-file password --out {name}")
+
+    def invite(self, inviter, name):
+        self.sh(f"by {inviter} user invite $APP-{name} --policy access -o raw > link")
+        self.accept(name)
+
+    def accept(self, name):
+        self.sh("holdfast user accept @link --password-file password")
+        self.log_in(name)
+
+    def propose(self, who, command):
+        return self.json(f"by {who} {command} --propose")["id"]
+
+    def approved(self, command, requester="ada", approver="abe"):
+        change = self.propose(requester, command)
+        self.sh(f"by {approver} change approve {change}; by {requester} change apply {change}")
+
+    def advice(self, command):
+        return re.search(r"`holdfast ([^`]+) --propose`", self.fails(DENIED, "--propose", command).stderr)[1]
+
+    def test_a_refusal_names_the_request_after_which_the_command_works(self):
+        for command in (
+            "machine create $APP",
+            "user invite $APP",
+            "group put $APP",
+            "cert-role put $APP --cn a",
+            "issuer put $APP --url https://127.0.0.1 --jwks-url https://127.0.0.1 --audience a --bound-claim sub=a",
+            "user grant $APP-abe --policy access",
+        ):
+            self.approved(self.advice(f"by ada {command} --policy $APP"))
+            self.sh(f"by ada {command} --policy $APP")
+        self.sh("by ada machine secret-id $APP")
+        self.fails(DENIED, "--propose", "by ada machine create other --policy $APP")
+        self.fails(DENIED, "--propose", "by ada token create other --policy $APP")
+        self.fails(DENIED, "at your request", "by ada policy put $APP --allow '*:*:read'")
+
+    def test_an_approval_covers_only_the_reviewed_policy_and_its_requester(self):
+        change = self.propose("ada", "policy grant $APP --to user/$APP-ada")
+        self.fails(6, "0 of 1", f"by ada change apply {change}")
+        self.sh(f"by abe change approve {change}")
+        self.approved("policy grant $APP --to machine/$APP --delegate")
+        self.sh("by abe token create $APP-ada --policy access --out namesake")
+        for who in ("abe", "namesake"):
+            self.fails(DENIED, "--propose", f"by {who} machine create $APP --policy $APP")
+        self.sh("by ada policy put $APP --allow '*:*:read'")
+        self.fails(6, "propose it again", f"by ada change apply {change}")
+        self.fails(DENIED, "--propose", "by ada machine create $APP --policy $APP")
+        self.fails(2, "root cannot be granted", "by ada policy grant root --to user/$APP-ada --propose")
+
+    def test_a_temporary_grant_cannot_be_passed_on_and_expires(self):
+        self.approved("policy grant $APP --to user/$APP-ada --duration 1h")
+        self.log_in("ada")
+        self.sh("by ada get $APP/key")
+        self.assertIn(f"user/{self.app}-ada", self.sh("by abe policy expiring"))
+        for command in ("policy grant $APP --to user/$APP-ada", "machine create $APP --policy $APP"):
+            self.fails(DENIED, "limited time", f"by ada {command}")
+        self.sh("holdfast group put $APP; holdfast policy grant $APP --to group/$APP --duration 1h")
+        group = request(self.cluster, "GET", f"/v1/identity/group/name/{self.app}")["data"]["id"]
+        request(self.cluster, "POST", f"/v1/identity/group/id/{group}", {"name": "renamed"})
+        self.sh("for to in group/renamed user/$APP-ada; do holdfast policy grant $APP --to $to --duration 1s; done")
+        until("both expire", lambda: all(one["policy"] != self.app for one in self.json("by abe policy expiring")["grants"]))
+        self.fails(5, "", "by ada get $APP/key")
+        self.assertEqual(self.json("holdfast user get $APP-ada")["grants"]["policies"], ["access"])
+        self.assertEqual(self.json("holdfast group get renamed")["policies"], [])
+
+    def test_one_person_cannot_approve_alone_but_a_confirmed_colleague_can(self):
+        for inviter, name in (("ada", "ben"), ("ada", "twin"), ("ben", "early")):
+            self.invite(inviter, name)
+        grant, confirm = "policy grant $APP --to user/$APP-ada", "user confirm $APP-ben"
+        for requester, command, approvers in (("ada", grant, "ada ben"), ("ben", grant, "ada twin"), ("abe", confirm, "ada ben twin")):
+            change = self.propose(requester, command)
+            for approver in approvers.split():
+                self.fails(DENIED, "approve", f"by {approver} change approve {change}")
+        self.fails(DENIED, "--propose", f"by ada {confirm}")
+        change = self.propose("ada", grant)
+        self.approved(self.advice(f"by ben change approve {change}"))
+        self.fails(DENIED, "one person", f"by early change approve {change}")
+        self.approved(grant, "ben", "ada")
+
+        self.fails(0, "user confirm", "by ada user reset $APP-ben -o raw > link")
+        self.fails(2, "own password", f"by ada {confirm} --propose")
+        self.accept("ben")
+        self.fails(DENIED, "reset the credentials", f"by ben change approve {change}")
+        self.sh(f"holdfast {confirm}; by ben change approve {change}")
+
+    def test_an_update_keeps_policies_that_the_caller_lacks_but_does_not_widen_them(self):
+        self.sh("holdfast policy put $APP-no --deny 'development:x:read'")
+        kept = "--policy $APP,$APP-no"
+        self.sh(f"holdfast user invite $APP {kept} --bind-env development --bind-cidr 10.0.0.0/8 --ttl 2h")
+        narrow = f"by ada user grant $APP {kept} --policy access --bind-env development --bind-cidr 10.1.0.0/16 --ttl 1h"
+        self.sh(narrow)
+        for old, new in ((",$APP-no", ""), ("--bind-env development", ""), ("10.1.", "10.2."), ("1h", "2h")):
+            self.fails(DENIED, "--propose", narrow.replace(old, new))
+
+    def test_ready_made_policies_replace_none_and_their_administrator_works_alone(self):
+        self.sh("holdfast policy put auditor --allow '*:mine:audit'")
+        self.assertEqual(self.json("holdfast policy init")["kept"], ["auditor"])
+        self.assertEqual(self.json("holdfast policy get auditor")["version"], 1)
+        self.sh("""holdfast token create lead --policy administrator --out lead; holdfast role put all --policy root
+            by lead machine create $APP --policy application; by lead policy put application --allow 'staging:app/*:read'
+            holdfast policy put $APP-no --deny 'production:x:read'
+            holdfast policy put $APP-lan --when address=127.0.0.0/8 \\
+                --allow "*:*:$(holdfast policy get administrator -o json | jq -r '.rules[0].capabilities | join(",")')" """)
+        for flags in ("--policy root", "--role all"):
+            self.fails(DENIED, "only the holder", f"by lead machine create other {flags}")
+        for flags in ("administrator,$APP-no", "administrator --bind-env staging", "$APP-lan"):
+            self.sh(f"rm lead; holdfast token create lead --policy {flags} --out lead")
+            self.fails(DENIED, "", "by lead machine create other --policy application")
