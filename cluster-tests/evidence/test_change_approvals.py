@@ -17,7 +17,7 @@ class Histories(unittest.TestCase):
             title, *lines = history.splitlines()
             found = verifier["Approvals"](
                 verifier["Step"](0, "", call, actor, actor != "holdfast", operation, "", [path, *to], int(version), int(secret))
-                for call, actor, operation, path, version, secret, *to in map(str.split, lines)
+                for call, actor, operation, path, version, secret, *to in (line.split(" ") for line in lines)
             )
             self.assertEqual(f"{len(found.failures)} of {found.examined} fail", title.split(":")[0], title)
 

@@ -82,7 +82,7 @@ class Administration(CommandCase):
         self.fails(2, "root cannot be granted", "by ada policy grant root --to user/$APP-ada --propose")
 
     def test_a_temporary_grant_cannot_be_passed_on_and_expires(self):
-        self.approved("policy grant $APP --to user/$APP-ada --duration 1h")
+        self.approved("policy grant $APP --duration 1h")
         self.log_in("ada")
         self.sh("by ada get $APP/key")
         self.assertIn(f"user/{self.app}-ada", self.sh("by abe policy expiring"))

@@ -1,12 +1,12 @@
 //! Every call of the contract as a method: one message in, one answer out.
 
 mod access_inventory;
+mod administration;
 mod audit_streams;
 mod break_glass;
 mod changes;
 mod edits;
 mod entities;
-mod administration;
 mod exposures;
 mod failover;
 mod identity;
@@ -25,12 +25,12 @@ mod stores;
 mod transit;
 
 pub use access_inventory::AccessInventory;
+pub use administration::Administration;
 pub use audit_streams::{AuditRetention, AuditStreams, SnapshotNames};
 pub use break_glass::{Approvals, BreakGlass};
 pub use changes::Changes;
 pub use edits::Edits;
 pub use entities::{Entities, Groups};
-pub use administration::Administration;
 pub use exposures::Exposures;
 pub use failover::{Branches, Failover};
 pub use identity::{CertRoles, Invitations, Issuers, Login, Machines, Users, Wrapping};

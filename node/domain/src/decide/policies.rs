@@ -137,15 +137,25 @@ impl Desk<'_> {
     }
 
     /// As `check_grants`, where an approved delegation for the grantee applies too. A refusal advises `flags`.
-    pub(super) fn check_grants_to(&self, to: Option<&Grantee>, policies: &[PolicyName], roles: &[RoleName], flags: &str) -> Result<(), Rejection> {
+    pub(super) fn check_grants_to(
+        &self,
+        to: Option<&Grantee>,
+        policies: &[PolicyName],
+        roles: &[RoleName],
+        flags: &str,
+    ) -> Result<(), Rejection> {
         self.check_grantable(to, policies, flags)?;
         if let Some(unknown) = policies.iter().find(|policy| !self.state.policies.contains_key(*policy)) {
             return Err(Rejection::not_found("policy", unknown));
         }
-        let gives_root = |name: &RoleName| self.state.role(name).is_some_and(|role| role.policies.iter().any(|policy| policy.as_str() == ROOT));
+        let gives_root = |name: &RoleName| {
+            self.state.role(name).is_some_and(|role| role.policies.iter().any(|policy| policy.as_str() == ROOT))
+        };
         for role in roles {
             // By name: what a role gives today is no right to what it will give tomorrow.
-            let may_grant = self.holds_root() || self.token.roles.contains(role) || (self.state.is_unrestricted(self.token) && !gives_root(role));
+            let may_grant = self.holds_root()
+                || self.token.roles.contains(role)
+                || (self.state.is_unrestricted(self.token) && !gives_root(role));
             if !may_grant {
                 return Err(self.may_not_grant("role", role.as_str()));
             }
@@ -162,13 +172,18 @@ impl Desk<'_> {
             return Ok(());
         }
         let may_grant = self.grantable();
-        let mut missing: Vec<&PolicyName> = policies.iter().filter(|policy| !may_grant(policy) && !to.is_some_and(|to| self.is_delegated(to, policy))).collect();
+        let mut missing: Vec<&PolicyName> =
+            policies.iter().filter(|policy| !may_grant(policy) && !to.is_some_and(|to| self.is_delegated(to, policy))).collect();
         if !missing.is_empty() && self.state.is_unrestricted(self.token) {
             missing.retain(|policy| policy.as_str() == ROOT);
         }
         let Some(first) = missing.first() else { return Ok(()) };
         let denial = if self.holds_policy(first) {
-            self.may_not_grant_because("policy", first.as_str(), "a policy that is held for a limited time cannot be passed on".into())
+            self.may_not_grant_because(
+                "policy",
+                first.as_str(),
+                "a policy that is held for a limited time cannot be passed on".into(),
+            )
         } else {
             self.may_not_grant("policy", first.as_str())
         };
@@ -370,7 +385,9 @@ impl Desk<'_> {
         // `logins` are users and machines. `hands` also has the names of people whom an issuer or a certificate role lets in.
         let by_own = hands.iter().any(|who| next_login(identity, who).is_some_and(&gives));
         let giving = logins(identity).filter(|(_, grants)| gives(grants)).map(|(who, _)| who);
-        let is_related = |who: &PrincipalName| hands.contains(who) || self.state.hands_of_login(who).contains(own) || self.state.reset_by(who, None).contains(&own);
+        let is_related = |who: &PrincipalName| {
+            hands.contains(who) || self.state.hands_of_login(who).contains(own) || self.state.reset_by(who, None).contains(&own)
+        };
         if by_own || giving.chain(by_entity).any(|who| is_related(&who)) {
             let why = "it is granted by a login with your name, or with the name of a parent or child of your token: another \
                  administrator must change it";

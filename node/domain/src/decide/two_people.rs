@@ -56,7 +56,9 @@ impl Desk<'_> {
         let requester = state.person(asked_by).with_tokens(now).through(makers.iter().filter(|name| !creators.contains(*name)));
         if let Some(why) = caller.why_same(&requester.since(asked)) {
             let advice = self.how_to_confirm(asked_by);
-            return Some(format!("you and the requester {asked_by} count as one person, because {why}: ask another approver{advice}"));
+            return Some(format!(
+                "you and the requester {asked_by} count as one person, because {why}: ask another approver{advice}"
+            ));
         }
         approved_by.iter().filter(|other| *other != caller.name).find_map(|other| {
             let earlier = state.person(other).with_tokens(now).since(asked);

@@ -14,8 +14,13 @@ pub fn grant(message: &v1::GrantPoliciesRequest) -> Result<PolicyGrant, Rejectio
     Ok(PolicyGrant { to: Grantee::parse(&message.grantee)?, policies, ttl_ms: message.ttl_ms })
 }
 
-pub(super) fn parse(message: &v1::AdminRequest) -> Result<AdminRequest, Rejection> {
+/// `own` is the caller, whom an empty grantee means.
+pub(super) fn parse(message: &v1::AdminRequest, own: Option<&Grantee>) -> Result<AdminRequest, Rejection> {
     match &message.kind {
+        Some(Kind::Grant(message)) if message.grantee.is_empty() => {
+            let grantee = own.map(ToString::to_string).unwrap_or_default();
+            grant(&v1::GrantPoliciesRequest { grantee, ..message.clone() }).map(AdminRequest::Grant)
+        }
         Some(Kind::Grant(message)) => grant(message).map(AdminRequest::Grant),
         Some(Kind::Delegate(message)) => grant(message).map(AdminRequest::Delegate),
         Some(Kind::Confirm(user)) => Ok(AdminRequest::Confirm(IdentityName::parse(&user.name)?)),

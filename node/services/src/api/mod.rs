@@ -2,8 +2,8 @@
 //! the outcome. New features are in `node-areas`.
 
 pub mod access;
-pub(crate) mod alerts;
 pub mod admin_requests;
+pub(crate) mod alerts;
 pub mod audit;
 mod changes;
 pub(crate) mod cluster;

@@ -172,8 +172,9 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
         let name = user_principal(&user.name);
         let history = state.areas().credentials.of(&name);
         if let Some(by) = state.reset_by(&name, None).first() {
-            let detail =
-                format!("{by} reset this approver's credentials, so both count as one person; see `holdfast user confirm --help`");
+            let detail = format!(
+                "{by} reset this approver's credentials, so both count as one person; see `holdfast user confirm --help`"
+            );
             findings.push(shared_approver(user, Severity::Warning, detail));
         } else if history.is_none_or(|history| !history.is_password_own) {
             let chooser = history.and_then(|history| history.reset_by.first()).unwrap_or(&user.created_by);

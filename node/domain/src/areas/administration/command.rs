@@ -29,10 +29,19 @@ pub enum AdministrationUpkeep {
 #[allow(missing_docs)]
 pub enum AdministrationEvent {
     /// The change of the grantee itself has its own event.
-    Granted { subject: String, records: Vec<GrantRecord> },
-    Ended { subject: String, record: Box<GrantRecord> },
+    Granted {
+        subject: String,
+        records: Vec<GrantRecord>,
+    },
+    Ended {
+        subject: String,
+        record: Box<GrantRecord>,
+    },
     /// `deleted` are confirmed users who no longer exist.
-    Confirmed { user: PrincipalName, deleted: Vec<PrincipalName> },
+    Confirmed {
+        user: PrincipalName,
+        deleted: Vec<PrincipalName>,
+    },
 }
 
 impl Described for AdministrationCommand {

@@ -1,6 +1,7 @@
 //! A change request.
 
 use super::{ChangeItem, ChangeRule, Step};
+use crate::areas::administration::AdminChange;
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
 use crate::{limits, quantity};
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,7 @@ pub enum Change {
         before: ChangeRule,
         after: Option<ChangeRule>,
     },
+    Admin(AdminChange),
 }
 
 /// The end of a request.
@@ -103,6 +105,7 @@ impl Change {
     pub fn kind(&self) -> &'static str {
         match self {
             Change::Secrets { .. } => "secrets",
+            Change::Admin(change) => change.kind(),
             Change::Rule { .. } => "rule",
         }
     }
@@ -112,6 +115,7 @@ impl Change {
     pub fn environment(&self) -> Option<&EnvironmentName> {
         match self {
             Change::Secrets { environment, .. } => Some(environment),
+            Change::Admin(_) => None,
             Change::Rule { before, .. } => Some(&before.environment),
         }
     }
@@ -130,6 +134,7 @@ impl Change {
                 },
                 items => format!("change {} in {environment}", quantity::count(items.len(), "secret", "secrets")),
             },
+            Change::Admin(change) => change.summary(),
             Change::Rule { before, after: None } => format!("stop protecting {}", before.place()),
             Change::Rule { before, after: Some(_) } => format!("change the approval rule of {}", before.place()),
         }
@@ -140,6 +145,7 @@ impl Change {
     pub fn size_hint(&self) -> usize {
         match self {
             Change::Secrets { items, .. } => items.iter().map(ChangeItem::size_hint).sum(),
+            Change::Admin(change) => change.size_hint(),
             Change::Rule { before, after } => before.size_hint() + after.as_ref().map_or(0, ChangeRule::size_hint),
         }
     }

@@ -102,7 +102,9 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
 fn is_resent_invitation(state: &State, token: &Token, user: &User) -> bool {
     let name = user_principal(&user.name);
     let is_unused = user.invitation().is_some() && state.areas.credentials.of(&name).is_none();
-    is_unused && token.principal == user.created_by && callers(state, token).iter().all(|by| state.hands_of_login(&name).contains(by))
+    is_unused
+        && token.principal == user.created_by
+        && callers(state, token).iter().all(|by| state.hands_of_login(&name).contains(by))
 }
 
 /// The record for a user who is confirmed as independent. Their earlier requests and approvals stay tied to who reset them.

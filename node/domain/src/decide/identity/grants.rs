@@ -8,8 +8,8 @@ use crate::event::Event;
 use crate::identity::{Grants, Issuer};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
-use crate::policy::{PolicyView, ROOT};
 use crate::policy::acl::AclRequest;
+use crate::policy::{PolicyView, ROOT};
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::{Login, Terms, Token};
@@ -126,7 +126,9 @@ impl Desk<'_> {
 
     fn lifts_restriction(&self, before: &Grants, after: &Grants) -> bool {
         let kept: Vec<_> = self.state.policies_of(&after.policies, &after.roles).map(PolicyView::name).collect();
-        self.state.policies_of(&before.policies, &before.roles).any(|policy| policy.has_denials() && !kept.contains(&policy.name()))
+        self.state
+            .policies_of(&before.policies, &before.roles)
+            .any(|policy| policy.has_denials() && !kept.contains(&policy.name()))
             || after.longest_ms() > before.longest_ms()
             || is_wider(&before.networks, &after.networks, |old, new| old.contains(new))
             || is_wider(&before.environments, &after.environments, EnvironmentName::eq)

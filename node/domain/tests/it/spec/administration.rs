@@ -6,8 +6,8 @@ use crate::golden::{assert_golden, hex};
 use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::areas::administration::{
-    AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow, AdministrationUpkeep,
-    GrantRecord, Grantee, PolicyGrant, Term,
+    AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow,
+    AdministrationUpkeep, GrantRecord, Grantee, PolicyGrant, Term,
 };
 use node_domain::areas::changes::Change;
 use node_domain::areas::entities::EntityId;
@@ -66,7 +66,8 @@ fn expire_after(ms: u64) -> Request {
 
 #[test]
 fn a_temporary_grant_is_removed_with_its_tokens_when_it_expires_and_not_before() {
-    let world = given([done(put_policy("shared", vec![])), done(with_guest(AdministrationCommand::Grant(grant()))), logged_in("guest")]);
+    let world =
+        given([done(put_policy("shared", vec![])), done(with_guest(AdministrationCommand::Grant(grant()))), logged_in("guest")]);
     let world = world.when("root", expire_after(0)).then_fails_with("expired grant to user/guest does not exist");
     assert!(world.state.token(&world.credential("guest")).unwrap().policies.contains(&policy("shared")));
     let world = world.when("root", expire_after(2 * TTL_MS)).then_is_done();
@@ -77,8 +78,10 @@ fn a_temporary_grant_is_removed_with_its_tokens_when_it_expires_and_not_before()
 
 #[test]
 fn events_rows_and_requests_keep_their_bytes() {
-    let terms = [Term::Temporary { expires: Stamp(1) }, Term::Delegated { expires: Stamp(2), written: Stamp(3) }, Term::Requested];
-    let grantees = ["user/a", "machine/a", "entity/a", "group/a", "issuer/a", "cert-role/a"].map(|text| Grantee::parse(text).unwrap());
+    let terms =
+        [Term::Temporary { expires: Stamp(1) }, Term::Delegated { expires: Stamp(2), written: Stamp(3) }, Term::Requested];
+    let grantees =
+        ["user/a", "machine/a", "entity/a", "group/a", "issuer/a", "cert-role/a"].map(|text| Grantee::parse(text).unwrap());
     let record = |(to, term)| GrantRecord { to, entry: Some(EntityId([1; 16])), policy: policy("p"), by: principal("ana"), term };
     let records: Vec<_> = grantees.into_iter().zip(terms.into_iter().cycle()).map(record).collect();
     let rows = [AdministrationRow::Grant(records[0].clone()), AdministrationRow::Confirmed(principal("ben"), Stamp(4))];

@@ -1,7 +1,7 @@
 //! Parses a proposal.
 
 use super::items;
-use crate::api::convert;
+use crate::api::{admin_requests, convert};
 use crate::request::{Caller, ServiceContext};
 use node_domain::Rejection;
 use node_domain::areas::changes::{Change, ChangeRule, ChangesCommand, Exception};
@@ -14,13 +14,21 @@ pub(super) async fn parse(
     message: &v1::ProposeChangeRequest,
 ) -> Result<ChangesCommand, Rejection> {
     services.check_known(caller).await?;
-    let kinds = [!message.items.is_empty(), message.rule.is_some()];
+    let kinds = [!message.items.is_empty(), message.rule.is_some(), message.admin.is_some()];
     if kinds.into_iter().filter(|is_set| *is_set).count() != 1 {
         return Err(Rejection::invalid("a request must contain exactly one kind of change, such as items or a rule"));
     }
-    let (change, prepared) = match &message.rule {
-        Some(proposed) => (rule_change(&message.environment, proposed)?, Vec::new()),
-        None => items::parse(services, caller, message).await?,
+    let (change, prepared) = match (&message.rule, &message.admin) {
+        (_, Some(_)) if !message.environment.is_empty() => {
+            return Err(Rejection::invalid("a grant or confirmation applies to all environments: omit the environment"));
+        }
+        (_, Some(admin)) => {
+            let view = services.view();
+            let own = caller.token(&view).ok().and_then(|token| view.state.own_grantee(token));
+            (Change::Admin(admin_requests::parse(admin, own.as_ref())?.into()), Vec::new())
+        }
+        (Some(proposed), None) => (rule_change(&message.environment, proposed)?, Vec::new()),
+        (None, None) => items::parse(services, caller, message).await?,
     };
     Ok(ChangesCommand::Propose { change, reason: message.reason.clone(), prepared })
 }

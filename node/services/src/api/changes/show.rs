@@ -1,7 +1,7 @@
 //! Rules and requests as the contract shows them.
 
-use crate::api::people;
 use crate::api::rotation::warnings;
+use crate::api::{admin_requests, people};
 use node_core::status::Refused;
 use node_domain::areas::changes::{Change, ChangeItem, ChangeRequest, ChangeRule, Outcome, Step};
 use node_domain::command::Selection;
@@ -69,6 +69,7 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, request: &Chan
         Change::Secrets { environment, items } => {
             shown.items = items.iter().map(|each| item(state, asking, (request, environment), each)).collect();
         }
+        Change::Admin(change) => shown.admin = Some(admin_requests::message(&change.request)),
         Change::Rule { before, after } => (shown.rule_before, shown.rule_after) = (Some(rule(before)), after.as_ref().map(rule)),
     }
     match closure.map(|closure| &closure.outcome) {

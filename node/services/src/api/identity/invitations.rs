@@ -12,7 +12,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use node_core::engine::sealing::{WRAP_PREFIX, new_text};
 use node_core::status::Refused;
-use node_domain::identity::{Acceptance, Enrolment, IdentityCommand, Invite, Invitee, LoginCommand, User, Wrapped, user_principal};
+use node_domain::identity::{
+    Acceptance, Enrolment, IdentityCommand, Invite, Invitee, LoginCommand, User, Wrapped, user_principal,
+};
 use node_domain::ids::{IdentityName, PrincipalName, TokenHash};
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::{Command, Rejection, State, limits};

@@ -20,7 +20,8 @@ struct ReadyMade {
 
 const POLICIES: [ReadyMade; 4] = [
     ReadyMade {
-        name: ADMINISTRATOR, path: "*",
+        name: ADMINISTRATOR,
+        path: "*",
         allow: &[(
             "*",
             "read create update list metadata delete destroy promote approve scan tokens policies environments audit cluster keys \
@@ -28,7 +29,8 @@ const POLICIES: [ReadyMade; 4] = [
         )],
     },
     ReadyMade {
-        name: "developer", path: "*",
+        name: "developer",
+        path: "*",
         allow: &[
             ("development", "read create update list metadata delete promote scan"),
             ("staging", "read create update list metadata delete promote approve scan"),
@@ -36,7 +38,11 @@ const POLICIES: [ReadyMade; 4] = [
         ],
     },
     ReadyMade { name: "auditor", path: "*", allow: &[("*", "audit list")] },
-    ReadyMade { name: "application", path: "app/*", allow: &[("development", "read list"), ("staging", "read list"), ("production", "read list")] },
+    ReadyMade {
+        name: "application",
+        path: "app/*",
+        allow: &[("development", "read list"), ("staging", "read list"), ("production", "read list")],
+    },
 ];
 
 /// Creates the policies whose names are free, and returns those names.
@@ -67,7 +73,8 @@ pub(super) async fn run(session: &Session) -> Result<(), Failure> {
     let names = POLICIES.map(|policy| policy.name);
     let kept: Vec<&str> = names.into_iter().filter(|name| !created.contains(name)).collect();
     session.out.show(&json!({ "created": created, "kept": kept }), |out| {
-        let row = |name: &&str| [*name, if kept.contains(name) { "already exists; not changed" } else { "created" }].map(str::to_owned);
+        let row =
+            |name: &&str| [*name, if kept.contains(name) { "already exists; not changed" } else { "created" }].map(str::to_owned);
         table::rows(out, &["POLICY", "RESULT"], names.iter().map(row))
     })
 }

@@ -15,15 +15,15 @@ use crate::{
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast policy grant billing --to group/payments
-  holdfast policy grant on-call --to user/ana --duration 4h --propose --reason INC-7
+  holdfast policy grant on-call --duration 4h --propose --reason INC-7
   holdfast policy grant billing --to machine/billing --delegate --propose")]
 pub(crate) struct Grant {
     /// The policies.
     #[arg(value_name = "POLICY", required = true, value_delimiter = ',')]
     policies: Vec<String>,
-    /// Who gets them. The kind is user, machine, entity, group, issuer or cert-role.
-    #[arg(long, value_name = "KIND/NAME")]
-    to: String,
+    /// Who gets them (default with --propose: you). The kind is user, machine, entity, group, issuer or cert-role.
+    #[arg(long, value_name = "KIND/NAME", required_unless_present = "propose")]
+    to: Option<String>,
     /// Remove them after this time.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     duration: Option<u64>,
@@ -37,10 +37,11 @@ pub(crate) struct Grant {
 impl Grant {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let Grant { policies, to, duration, delegate, proposal } = self;
-        let client = session.client().await?;
+        let (client, to) = (session.client().await?, to.unwrap_or_default());
         let request = v1::GrantPoliciesRequest { grantee: to.clone(), policies: policies.clone(), ttl_ms: duration.unwrap_or(0) };
         if proposal.propose {
-            let admin = Some(v1::AdminRequest { kind: Some(if delegate { Kind::Delegate(request) } else { Kind::Grant(request) }) });
+            let admin =
+                Some(v1::AdminRequest { kind: Some(if delegate { Kind::Delegate(request) } else { Kind::Grant(request) }) });
             return proposal.submit(session, &client, v1::ProposeChangeRequest { admin, ..Default::default() }).await;
         }
         let what = format!("{} to {to}", policies.join(", "));
@@ -64,7 +65,9 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
         })
     };
     session.out.show(&json!({ "grants": grants.iter().map(document).collect::<Vec<_>>() }), |out| {
-        let row = |grant: v1::ExpiringGrant| [grant.grantee, grant.policy, grant.kind, grant.requested_by, time::local(grant.expires_at_ms)];
+        let row = |grant: v1::ExpiringGrant| {
+            [grant.grantee, grant.policy, grant.kind, grant.requested_by, time::local(grant.expires_at_ms)]
+        };
         table::rows(out, &["GRANTEE", "POLICY", "KIND", "REQUESTED BY", "EXPIRES"], grants.iter().cloned().map(row))
     })
 }

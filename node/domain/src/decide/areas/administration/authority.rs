@@ -9,13 +9,21 @@ use crate::state::State;
 use crate::token::Token;
 
 impl State {
+    /// The user of a token, or else its entity.
+    #[must_use]
+    pub fn own_grantee(&self, token: &Token) -> Option<Grantee> {
+        let user = Grantee::of_principal(&token.principal).filter(|own| matches!(own, Grantee::User(_)));
+        user.or_else(|| self.entity_of(token).map(|(entry, _)| Grantee::of_entry(entry)))
+    }
+
     /// Whether the token has every capability everywhere, without conditions. No policy but `root` could give its holder more, so they
     /// gain nothing by granting or editing one.
     pub(crate) fn is_unrestricted(&self, token: &Token) -> bool {
         let names = [token.policies.clone(), self.policies_by_entity(token)].concat();
         let policies = || self.policies_of(&names, &token.roles);
         let rules = policies().filter(|policy| !self.holds_temporarily(token, policy.name())).flat_map(PolicyView::native_rules);
-        let everywhere = rules.filter(|rule| rule.environment.is_none() && rule.path.matches_all_under("") && rule.conditions.is_empty());
+        let everywhere =
+            rules.filter(|rule| rule.environment.is_none() && rule.path.matches_all_under("") && rule.conditions.is_empty());
         everywhere.fold(Capabilities::default(), |all, rule| all.with(rule.capabilities)).covers(Capabilities::EVERY)
             && !policies().any(PolicyView::has_denials)
             && token.terms.environments.is_empty()
@@ -24,7 +32,9 @@ impl State {
 
     /// Whether the token has the policy from a temporary grant. Passing it on would outlast that grant.
     pub(crate) fn holds_temporarily(&self, token: &Token, policy: &PolicyName) -> bool {
-        let is_in = |id| self.entity_of(token).is_some_and(|(own, _)| own.id == id || self.areas.entities.groups_above(own.id).contains(&id));
+        let is_in = |id| {
+            self.entity_of(token).is_some_and(|(own, _)| own.id == id || self.areas.entities.groups_above(own.id).contains(&id))
+        };
         self.areas.administration.temporary().filter(|record| record.policy == *policy).any(|record| match record.entry {
             Some(id) => !self.names_policy(token, policy) && is_in(id),
             None => Grantee::of_principal(&token.principal).as_ref() == Some(&record.to),
@@ -41,19 +51,23 @@ impl Desk<'_> {
         };
         let mut records = self.state.areas.administration.grants();
         // Another administrator can create a token in the requester's name, but not a login.
-        records.any(|record| record.to == *to && record.policy == *policy && record.by == self.token.principal && is_valid(record.term))
-            && self.is_own_login()
+        records.any(|record| {
+            record.to == *to && record.policy == *policy && record.by == self.token.principal && is_valid(record.term)
+        }) && self.is_own_login()
     }
 
     /// Whether the token comes from a login of its own principal.
     pub(super) fn is_own_login(&self) -> bool {
-        !self.state.outlives_resets(self.token) && self.state.lineage(self.token).all(|token| token.principal == self.token.principal)
+        !self.state.outlives_resets(self.token)
+            && self.state.lineage(self.token).all(|token| token.principal == self.token.principal)
     }
 
     /// Whether a login role got this policy at the caller's request.
     pub(in crate::decide) fn has_requested_for_role(&self, policy: &PolicyName) -> bool {
         let mut records = self.state.areas.administration.grants();
-        records.any(|record| record.term == Term::Requested && record.policy == *policy && self.state.hands(self.token).contains(&record.by))
+        records.any(|record| {
+            record.term == Term::Requested && record.policy == *policy && self.state.hands(self.token).contains(&record.by)
+        })
     }
 
     /// What to append to a refusal to grant these policies.

@@ -2,8 +2,8 @@
 
 use super::recorded;
 use crate::areas::administration::AdministrationEvent;
-use crate::decide::{Desk, FOUNDER};
 use crate::decide::areas::credentials;
+use crate::decide::{Desk, FOUNDER};
 use crate::event::Event;
 use crate::identity::user_principal;
 use crate::ids::{IdentityName, PrincipalName, Stamp};
@@ -46,7 +46,9 @@ pub(super) fn confirm(desk: &Desk<'_>, user: &IdentityName) -> Result<Vec<Event>
         )));
     }
     // The inviter may have created it before handing over the login.
-    let is_left_over = |token: &&Token| state.outlives_resets(token) && state.is_good_at(token, now) && state.names_behind(token).contains(&&name);
+    let is_left_over = |token: &&Token| {
+        state.outlives_resets(token) && state.is_good_at(token, now) && state.names_behind(token).contains(&&name)
+    };
     if state.confirmed_at(&name).is_none()
         && let Some(token) = state.tokens().find(is_left_over)
     {
@@ -55,7 +57,8 @@ pub(super) fn confirm(desk: &Desk<'_>, user: &IdentityName) -> Result<Vec<Event>
             token.accessor
         )));
     }
-    let deleted = state.areas.administration.confirmed.keys().filter(|known| state.confirmed_at(known).is_none()).cloned().collect();
+    let deleted =
+        state.areas.administration.confirmed.keys().filter(|known| state.confirmed_at(known).is_none()).cloned().collect();
     let history = credentials::resets_cleared(state, &name, now);
     Ok(vec![recorded(AdministrationEvent::Confirmed { user: name, deleted }), history])
 }

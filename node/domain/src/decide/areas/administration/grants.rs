@@ -31,7 +31,8 @@ impl State {
 pub(super) fn without_approval(desk: &Desk<'_>, grant: &PolicyGrant) -> Result<Vec<Event>, Rejection> {
     let grant = normalized(desk.state, grant)?;
     desk.permit_system(Capability::Identities, &grant.to.subject())?;
-    let flags = if grant.ttl_ms == 0 { PROPOSE.to_owned() } else { format!("--duration {} {PROPOSE}", duration::exact(grant.ttl_ms)) };
+    let flags =
+        if grant.ttl_ms == 0 { PROPOSE.to_owned() } else { format!("--duration {} {PROPOSE}", duration::exact(grant.ttl_ms)) };
     desk.check_grants_to(Some(&grant.to), &grant.policies, &[], &flags)?;
     add(desk, &grant, &desk.token.principal, Vec::new())
 }
@@ -42,7 +43,9 @@ pub(super) fn approved(desk: &Desk<'_>, grant: &PolicyGrant, requester: &Princip
 
 pub(super) fn delegate(desk: &Desk<'_>, grant: &PolicyGrant, requester: &PrincipalName) -> Result<Vec<Event>, Rejection> {
     if grant.ttl_ms > 0 {
-        return Err(Rejection::invalid("a delegation has a fixed duration, and what it sets up is permanent: omit the time limit"));
+        return Err(Rejection::invalid(
+            "a delegation has a fixed duration, and what it sets up is permanent: omit the time limit",
+        ));
     }
     let (state, expires) = (desk.state, desk.context.stamp.plus_ms(DELEGATION_TTL_MS));
     let mut records = requested(state, grant, requester);
@@ -90,7 +93,9 @@ fn add(desk: &Desk<'_>, grant: &PolicyGrant, by: &PrincipalName, mut records: Ve
     let (state, (kind, name)) = (desk.state, grant.to.parts());
     let holder = Holder::find(state, &grant.to).ok_or_else(|| Rejection::not_found(kind, name))?;
     if matches!(holder, Holder::Issuer(issuer) if issuer.is_directory()) && grant.ttl_ms > 0 {
-        return Err(Rejection::invalid("the tokens of an LDAP role would outlast the time limit: grant it to a group or an entity"));
+        return Err(Rejection::invalid(
+            "the tokens of an LDAP role would outlast the time limit: grant it to a group or an entity",
+        ));
     }
     let is_of_holder = |old: &&GrantRecord| old.entry == holder.entry_id() && (old.entry.is_some() || old.to == grant.to);
     let (mut policies, mut events) = (holder.policies().to_vec(), Vec::new());
@@ -133,8 +138,12 @@ fn record(state: &State, grant: &PolicyGrant, policy: &PolicyName, by: &Principa
 }
 
 fn granted(state: &State, grant: &PolicyGrant, records: Vec<GrantRecord>) -> Result<Event, Rejection> {
-    if state.areas.administration.grants().chain(&records).filter(|record| record.term != Term::Requested).count() > EXPIRING_GRANTS_MAX {
-        return Err(Rejection::Limit(format!("the limit of {EXPIRING_GRANTS_MAX} temporary grants is reached: wait until some expire")));
+    if state.areas.administration.grants().chain(&records).filter(|record| record.term != Term::Requested).count()
+        > EXPIRING_GRANTS_MAX
+    {
+        return Err(Rejection::Limit(format!(
+            "the limit of {EXPIRING_GRANTS_MAX} temporary grants is reached: wait until some expire"
+        )));
     }
     Ok(recorded(AdministrationEvent::Granted { subject: grant.to.subject(), records }))
 }

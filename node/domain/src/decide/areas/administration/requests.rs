@@ -3,13 +3,14 @@
 use super::holder::Holder;
 use super::{confirmation, grants};
 use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
-use crate::decide::{Desk, FOUNDER};
+use crate::areas::changes::ChangeRequest;
 use crate::decide::two_people::next_login;
+use crate::decide::{Desk, FOUNDER};
 use crate::event::Event;
 use crate::identity::user_principal;
 use crate::ids::{PrincipalName, Stamp};
 use crate::policy::{Capability, ROOT};
-use crate::rejection::{Rejection, SYSTEM};
+use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
 
@@ -23,7 +24,9 @@ pub(in crate::decide) fn reviewed(desk: &Desk<'_>, change: &AdminChange) -> Resu
     let change = AdminChange { reviewed: versions(desk.state, &request), request };
     permit_request(desk, &change)?;
     if matches!(change.request, AdminRequest::Delegate(_)) && !desk.is_own_login() {
-        return Err(Rejection::invalid("a delegation is for a login, and this token does not come from one: run `holdfast login`"));
+        return Err(Rejection::invalid(
+            "a delegation is for a login, and this token does not come from one: run `holdfast login`",
+        ));
     }
     effects(desk, &change, &desk.token.principal)?;
     Ok(change)
@@ -46,33 +49,17 @@ pub(in crate::decide) fn permit_approval(desk: &Desk<'_>, change: &AdminChange) 
     approver_needs(change).iter().try_for_each(|(capability, subject)| desk.permit_system(*capability, subject).map(drop))
 }
 
-/// What administration demands of an approver, beyond being another person than the requester.
-pub(in crate::decide) fn check_independent(
-    desk: &Desk<'_>,
-    change: &AdminChange,
-    requester: (&PrincipalName, &[PrincipalName]),
-) -> Result<(), Rejection> {
-    let Some(why) = why_dependent(desk.state, change, requester, &desk.token.principal, desk.context.stamp) else { return Ok(()) };
-    Err(Rejection::Denied {
-        principal: desk.token.principal.to_string(),
-        capability: "approve".into(),
-        subject: format!("the request for {}", change.request.target()),
-        environment: SYSTEM.into(),
-        why: format!("{why}: ask another administrator"),
-    })
-}
-
 /// Whether an approval of `who` is still valid.
 pub(in crate::decide) fn could_approve(
     state: &State,
     change: &AdminChange,
-    requester: (&PrincipalName, &[PrincipalName]),
+    request: &ChangeRequest,
     who: &PrincipalName,
     now: Stamp,
 ) -> bool {
     let needs = approver_needs(change);
     let may = |token: &Token| needs.iter().all(|(capability, subject)| state.token_could(token, *capability, None, subject));
-    has_token(state, who, now, may) && why_dependent(state, change, requester, who, now).is_none()
+    has_token(state, who, now, may) && why_dependent(state, change, request, who, now).is_none()
 }
 
 pub(in crate::decide) fn check_fresh(state: &State, change: &AdminChange) -> Result<(), Rejection> {
@@ -87,7 +74,11 @@ pub(in crate::decide) fn check_fresh(state: &State, change: &AdminChange) -> Res
     })
 }
 
-pub(in crate::decide) fn effects(desk: &Desk<'_>, change: &AdminChange, requester: &PrincipalName) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn effects(
+    desk: &Desk<'_>,
+    change: &AdminChange,
+    requester: &PrincipalName,
+) -> Result<Vec<Event>, Rejection> {
     match &change.request {
         AdminRequest::Grant(grant) => grants::approved(desk, grant, requester),
         AdminRequest::Delegate(grant) => grants::delegate(desk, grant, requester),
@@ -103,15 +94,16 @@ fn approver_needs(change: &AdminChange) -> Vec<(Capability, String)> {
     needs
 }
 
-fn why_dependent(
+/// What administration demands of an approver, beyond being another person than the requester.
+pub(in crate::decide) fn why_dependent(
     state: &State,
     change: &AdminChange,
-    (requester, makers): (&PrincipalName, &[PrincipalName]),
+    request: &ChangeRequest,
     approver: &PrincipalName,
     now: Stamp,
 ) -> Option<String> {
     let person = state.person(approver).with_tokens(now);
-    let mut behind_request = state.person(requester).through(makers).possible_users();
+    let mut behind_request = state.person(&request.requested_by).through(&request.makers).since(request.created).possible_users();
     if let AdminRequest::Confirm(user) = &change.request {
         let name = user_principal(user);
         let confirmed = state.person(&name);
@@ -121,19 +113,23 @@ fn why_dependent(
         behind_request.extend(confirmed.possible_users());
     }
     // Elsewhere a common creator is accepted. Here they could give themselves any policy with two logins, unless they may grant it anyway.
-    let has_nothing_to_gain =
-        |name: &PrincipalName| [ROOT, FOUNDER].contains(&name.as_str()) || has_token(state, name, now, |token| state.is_unrestricted(token));
+    let has_nothing_to_gain = |name: &PrincipalName| {
+        [ROOT, FOUNDER].contains(&name.as_str()) || has_token(state, name, now, |token| state.is_unrestricted(token))
+    };
     let is_harmless = |name: &PrincipalName| state.areas.entities.all_logins_of(name).iter().any(has_nothing_to_gain);
     if let Some(common) = person.possible_users().iter().find(|name| behind_request.contains(*name) && !is_harmless(name)) {
         return Some(format!("{common} created or reset the logins on both sides of this request"));
     }
-    let controls = |name: &&PrincipalName| !is_harmless(name) && has_token(state, name, now, |token| state.may_log_in_as(token, approver));
+    let controls =
+        |name: &&PrincipalName| !is_harmless(name) && has_token(state, name, now, |token| state.may_log_in_as(token, approver));
     behind_request.iter().find(controls).map(|name| format!("{name} controls who can log in as {approver}"))
 }
 
 /// Whether the next login of `who`, or a valid token of theirs, passes the test.
 fn has_token(state: &State, who: &PrincipalName, now: Stamp, test: impl Fn(&Token) -> bool) -> bool {
-    next_login(&state.identity, who).and_then(|_| state.next_login_token(who)).is_some_and(|token| !state.is_disabled(&token) && test(&token))
+    next_login(&state.identity, who)
+        .and_then(|_| state.next_login_token(who))
+        .is_some_and(|token| !state.is_disabled(&token) && test(&token))
         || state.tokens().any(|token| token.principal == *who && state.is_good_at(token, now) && test(token))
 }
 

@@ -127,6 +127,7 @@ impl Check<'_> {
             | A::Offboarding(_)
             | A::Credentials(_)
             | A::Lockout(_)
+            | A::Administration(_)
             | A::People(_)
             | A::Exposures(_) => Ok(()),
         }

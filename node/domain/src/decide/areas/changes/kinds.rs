@@ -3,6 +3,7 @@
 use super::{rules, secrets};
 use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared};
 use crate::decide::Desk;
+use crate::decide::areas::administration::requests as admin;
 use crate::event::Event;
 use crate::ids::{PrincipalName, SecretPath, Stamp};
 use crate::policy::Capability;
@@ -13,6 +14,7 @@ use crate::state::State;
 pub(super) fn reviewed(desk: &Desk<'_>, change: &Change, prepared: &[Prepared]) -> Result<(Change, Vec<Event>), Rejection> {
     match change {
         Change::Secrets { environment, items } => secrets::reviewed(desk, environment, items, prepared),
+        Change::Admin(change) => Ok((Change::Admin(admin::reviewed(desk, change)?), Vec::new())),
         Change::Rule { before, after } => Ok((rules::reviewed(desk, before, after.as_ref())?, Vec::new())),
     }
 }
@@ -23,6 +25,7 @@ pub(super) fn needed(state: &State, change: &Change) -> u32 {
         Change::Secrets { environment, items } => {
             state.areas.changes.approvals_for(environment, items.iter().flat_map(ChangeItem::changed_paths)).max(1)
         }
+        Change::Admin(_) => 1,
         Change::Rule { before, .. } => before.approvals,
     }
 }
@@ -34,8 +37,16 @@ pub(super) fn permit_approval(desk: &Desk<'_>, request: &ChangeRequest) -> Resul
             let mut paths = items.iter().flat_map(ChangeItem::changed_paths);
             paths.try_for_each(|path| desk.permit(Capability::Approve, environment, path.clone()).map(drop))
         }
+        Change::Admin(change) => admin::permit_approval(desk, change),
         Change::Rule { before, .. } => rules::permit(desk, Capability::Approve, before),
     }
+}
+
+/// Why the caller cannot approve this kind, although they are another person than the requester.
+pub(super) fn why_dependent(desk: &Desk<'_>, request: &ChangeRequest) -> Option<String> {
+    let Change::Admin(change) = &request.change else { return None };
+    let why = admin::why_dependent(desk.state, change, request, &desk.token.principal, desk.context.stamp)?;
+    Some(format!("{why}: ask another administrator"))
 }
 
 /// Whether a principal has that permission, by a token or by its next login.
@@ -45,6 +56,7 @@ pub(super) fn could_approve(state: &State, request: &ChangeRequest, who: &Princi
             let paths: Vec<_> = items.iter().flat_map(ChangeItem::changed_paths).map(SecretPath::as_str).collect();
             state.could(who, Capability::Approve, (environment, paths.as_slice()), now)
         }
+        Change::Admin(change) => admin::could_approve(state, change, request, who, now),
         Change::Rule { before, .. } => rules::could_approve(state, before, who, now),
     }
 }
@@ -53,6 +65,7 @@ pub(super) fn could_approve(state: &State, request: &ChangeRequest, who: &Princi
 pub(super) fn check_fresh(state: &State, change: &Change) -> Result<(), Rejection> {
     match change {
         Change::Secrets { environment, items } => secrets::check_fresh(state, environment, items),
+        Change::Admin(change) => admin::check_fresh(state, change),
         Change::Rule { before, .. } => rules::check_fresh(state, before),
     }
 }
@@ -61,6 +74,7 @@ pub(super) fn check_fresh(state: &State, change: &Change) -> Result<(), Rejectio
 pub(super) fn permit_apply(desk: &Desk<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
     match &request.change {
         Change::Secrets { environment, items } => secrets::permit(desk, environment, items),
+        Change::Admin(change) => admin::permit_request(desk, change),
         Change::Rule { before, .. } => rules::permit_setting(desk, before),
     }
 }
@@ -73,6 +87,7 @@ pub(super) fn effects(
 ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
     match &request.change {
         Change::Secrets { environment, .. } => secrets::effects(desk, environment, request, prepared),
+        Change::Admin(change) => Ok((admin::effects(desk, change, &request.requested_by)?, Vec::new())),
         Change::Rule { before, after } => Ok((rules::effects(desk, before, after.as_ref())?, Vec::new())),
     }
 }

@@ -40,7 +40,8 @@ pub(super) fn approve(desk: &Desk<'_>, request: &ChangeRequest) -> Result<Vec<Ev
     if who != requested_by {
         kinds::permit_approval(desk, request)?;
     }
-    if let Some(why) = desk.why_not_another("a change", (requested_by, makers, *created), approved_by) {
+    let same_person = desk.why_not_another("a change", (requested_by, makers, *created), approved_by);
+    if let Some(why) = same_person.or_else(|| kinds::why_dependent(desk, request)) {
         return Err(denied(desk, request, "approve", &why));
     }
     if approved_by.iter().any(|other| desk.state.are_one(who, other, desk.context.stamp)) {

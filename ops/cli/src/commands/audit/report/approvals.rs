@@ -30,7 +30,14 @@ pub(super) struct Replay {
 
 impl Replay {
     pub(super) fn new(period_ms: Range<u64>) -> Replay {
-        Replay { period_ms, rules: BTreeMap::new(), requests: BTreeMap::new(), call: Vec::new(), examined: 0, failures: Vec::new() }
+        Replay {
+            period_ms,
+            rules: BTreeMap::new(),
+            requests: BTreeMap::new(),
+            call: Vec::new(),
+            examined: 0,
+            failures: Vec::new(),
+        }
     }
 
     /// Takes the records in order, including those before the period.
@@ -57,7 +64,8 @@ impl Replay {
     fn end_call(&mut self) {
         let call = std::mem::take(&mut self.call);
         // Removing the request means that its approvals count once.
-        let applied = call.iter().filter(|record| record.secret == 0 && matches!(record.operation, "change.apply" | "promotion.apply"));
+        let applied =
+            call.iter().filter(|record| record.secret == 0 && matches!(record.operation, "change.apply" | "promotion.apply"));
         let approvals = applied.filter_map(|record| self.requests.remove(&record.request())).map(|(_, by)| by.len() as u64).max();
         for record in &call {
             if self.period_ms.contains(&record.time_ms) {
@@ -70,7 +78,8 @@ impl Replay {
     fn examine(&mut self, record: &Record, call: &[Record], approvals: u64) {
         let required: Vec<(&String, u64)> = if record.secret == 0 {
             let is_weaker = |old: &u64| {
-                record.operation == "change.rule-remove" || (record.operation == "change.rule-set" && (1..*old).contains(&record.version))
+                record.operation == "change.rule-remove"
+                    || (record.operation == "change.rule-set" && (1..*old).contains(&record.version))
             };
             Vec::from_iter(self.rules.get(&record.place()).copied().filter(is_weaker).map(|old| (&record.subject, old)))
         } else {
@@ -80,16 +89,24 @@ impl Replay {
         self.examined += usize::from(!required.is_empty());
         // Only rotation and pulls write without a token, and a rule must name them before they can be set up.
         let is_excepted = |path: &str| {
-            let names = |other: &Record| other.operation == "change.exception" && other.environment == record.environment && other.subject == path;
+            let names = |other: &Record| {
+                other.operation == "change.exception" && other.environment == record.environment && other.subject == path
+            };
             record.secret != 0 && (!record.has_token || call.iter().any(names))
         };
         if let Some((path, needed)) = required.into_iter().find(|(path, needed)| approvals < *needed && !is_excepted(path)) {
             let Record { seq, operation, environment, actor, .. } = record;
-            self.failures.push(format!("Record {seq}: {operation} of {environment}:{path} by {actor} had {approvals} of {needed} approvals."));
+            self.failures.push(format!(
+                "Record {seq}: {operation} of {environment}:{path} by {actor} had {approvals} of {needed} approvals."
+            ));
         }
     }
 
     fn required(&self, environment: &str, path: &str) -> Option<u64> {
+        // Rules do not protect the settings of the Vault API.
+        if path.starts_with('~') || (environment == "vault" && !path.starts_with("kv/")) {
+            return None;
+        }
         let covering = self.rules.iter().filter(|((home, folder), _)| home == environment && path.starts_with(folder.as_str()));
         covering.map(|(_, approvals)| *approvals).max()
     }
@@ -107,7 +124,9 @@ impl Replay {
                 self.requests.insert(record.request(), (record.actor.clone(), BTreeSet::new()));
             }
             "change.approve" | "promotion.approve" => {
-                if let Some((_, by)) = self.requests.get_mut(&record.request()).filter(|(requester, _)| *requester != record.actor) {
+                if let Some((_, by)) =
+                    self.requests.get_mut(&record.request()).filter(|(requester, _)| *requester != record.actor)
+                {
                     by.insert(record.actor.clone());
                 }
             }

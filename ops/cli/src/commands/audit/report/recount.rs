@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use super::{
     approvals::{self, Record, Replay},
-    stated,
     counts::{Counts, Group},
     folder::VerifiedReport,
     model::{self, FORMAT, Sources},
+    stated,
 };
 use crate::commands::audit::{
     evidence::{self, Proven, moment_ms},

@@ -18,11 +18,28 @@ const PAGE_RECORDS: u32 = 1_000;
 const RULE_SET: &str = "change.rule-set";
 const MOVE: &str = "secret.move";
 /// These are needed from before the period too.
-const STEPS: [&str; 7] =
-    ["change.rule-remove", "change.propose", "change.approve", "change.apply", "promotion.plan", "promotion.approve", "promotion.apply"];
+const STEPS: [&str; 7] = [
+    "change.rule-remove",
+    "change.propose",
+    "change.approve",
+    "change.apply",
+    "promotion.plan",
+    "promotion.approve",
+    "promotion.apply",
+];
 const WRITES: [&str; 12] = [
-    "secret.put", "secret.patch", "secret.set-metadata", "secret.rollback", "secret.delete", "secret.undelete", "secret.destroy",
-    "secret.copy", MOVE, "secret.transact", "rotation.finished", "change.exception",
+    "secret.put",
+    "secret.patch",
+    "secret.set-metadata",
+    "secret.rollback",
+    "secret.delete",
+    "secret.undelete",
+    "secret.destroy",
+    "secret.copy",
+    MOVE,
+    "secret.transact",
+    "rotation.finished",
+    "change.exception",
 ];
 
 static BY_NUMBER: LazyLock<BTreeMap<u16, &'static str>> = LazyLock::new(|| {
@@ -84,7 +101,11 @@ fn destination(leaf: &Leaf<'_>) -> Option<String> {
 }
 
 /// Runs the check on the cluster's records from `oldest` to `last`.
-pub(crate) async fn fetch(client: &Client, period_ms: Range<u64>, (oldest, last): (u64, u64)) -> Result<v1::ControlCheck, Failure> {
+pub(crate) async fn fetch(
+    client: &Client,
+    period_ms: Range<u64>,
+    (oldest, last): (u64, u64),
+) -> Result<v1::ControlCheck, Failure> {
     let all = v1::QueryRequest { from_seq: oldest, to_seq: last, ..Default::default() };
     let mut records = query(client, RULE_SET, all.clone()).await?;
     let mut protected_since = BTreeMap::new();
@@ -97,7 +118,9 @@ pub(crate) async fn fetch(client: &Client, period_ms: Range<u64>, (oldest, last)
             records.extend(query(client, operation, steps.clone()).await?);
         }
         for operation in WRITES {
-            records.extend(query(client, operation, v1::QueryRequest { from_seq, from_ms: period_ms.start, ..steps.clone() }).await?);
+            records.extend(
+                query(client, operation, v1::QueryRequest { from_seq, from_ms: period_ms.start, ..steps.clone() }).await?,
+            );
         }
     }
     records.sort_by_key(|record| record.seq);
@@ -114,8 +137,13 @@ pub(crate) async fn fetch(client: &Client, period_ms: Range<u64>, (oldest, last)
 }
 
 async fn query(client: &Client, operation: &'static str, filter: v1::QueryRequest) -> Result<Vec<Record>, Failure> {
-    let mut request =
-        v1::QueryRequest { operation: operation.to_owned(), outcome: "done".to_owned(), limit: PAGE_RECORDS, oldest_first: true, ..filter };
+    let mut request = v1::QueryRequest {
+        operation: operation.to_owned(),
+        outcome: "done".to_owned(),
+        limit: PAGE_RECORDS,
+        oldest_first: true,
+        ..filter
+    };
     let mut records = Vec::new();
     loop {
         let (mut page, before) = (client.audit().query(request.clone()).await.doing(doing)?, records.len());
