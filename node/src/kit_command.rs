@@ -98,7 +98,9 @@ pub(crate) fn make_kit(
     for node in nodes {
         say(&format!("holdfastd server --config {}/holdfast.toml", kit::node_directory(out, node.id).display()));
     }
-    say("# To run a node on another machine, copy its directory there.");
+    say(
+        "# To run a node on another machine, copy its directory there. With the package, run `holdfast install --from DIRECTORY`.",
+    );
     if !add && around.is_none() {
         say(match seal {
             KitSeal::KeyFile => {

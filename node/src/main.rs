@@ -95,6 +95,9 @@ enum Subcommands {
         /// An additional host name or address for the nodes' certificates, such as a load balancer's (repeatable)
         #[arg(long = "name", value_name = "NAME")]
         names: Vec<String>,
+        /// A setting to write into the nodes' files, such as backup.to=/var/backups/holdfast (repeatable). Later nodes get it too
+        #[arg(long = "set", value_name = "TABLE.KEY=VALUE", conflicts_with_all = ["replace_ca", "read_nodes"])]
+        set: Vec<String>,
         /// Create new nodes for the seal.json (and seal.key) in this directory, to restore a lost cluster on them
         #[arg(long, value_name = "DIR", conflicts_with_all = ["add", "seal"], requires = "nodes")]
         around: Option<PathBuf>,
@@ -173,7 +176,7 @@ fn main() -> ExitCode {
     node::files::raise_limit();
     storage_backup::keep_scratch_on_disk();
     let arguments = Arguments::parse();
-    if let Subcommands::Server { set, .. } | Subcommands::Check { set, .. } = &arguments.command {
+    if let Subcommands::Server { set, .. } | Subcommands::Check { set, .. } | Subcommands::Kit { set, .. } = &arguments.command {
         warn_of_overrides(set);
     }
     let done = match arguments.command {
@@ -186,18 +189,24 @@ fn main() -> ExitCode {
         Subcommands::Dev(options) => dev(options),
         Subcommands::ExportBranch(export) => export.run(),
         Subcommands::Unfence(unfence) => unfence.run(),
-        Subcommands::Kit { out, renew: true, ids, names, lifecycle, public, .. } => {
-            public.install_after(&out, &ids, || renew_kit(&out, &ids, &names, lifecycle.auto_renew))
-        }
+        Subcommands::Kit { out, renew: true, ids, names, lifecycle, public, set, .. } => public.install_after(&out, &ids, || {
+            kit::apply_overrides(&out, &ids, &set).map_err(failed)?;
+            if !set.is_empty() {
+                say("# The settings have changed only in the kit. Make the same change on installed nodes, and restart them.");
+            }
+            renew_kit(&out, &ids, &names, lifecycle.auto_renew)
+        }),
         Subcommands::Kit { out, lifecycle: Lifecycle { replace_ca: Some(step), .. }, .. } => kit_command::replace_ca(&out, step),
         Subcommands::Kit { out, read_nodes: true, names, public, .. } => {
             public.install_after(&out, &[raft::READ_NODE_IDS.start], || add_read_nodes(&out, &names))
         }
-        Subcommands::Kit { out, nodes, port, add, around, like, seal, names, public, .. } => {
+        Subcommands::Kit { out, nodes, port, add, around, like, seal, names, public, set, .. } => {
             let nodes = if nodes.is_empty() { NodePlan::local(3, port) } else { nodes };
             let ids: Vec<u64> = nodes.iter().map(|node| node.id).collect();
             public.install_after(&out, &ids, || {
+                kit::check_overrides(&nodes, &set).map_err(usage)?;
                 make_kit(&out, &nodes, add, around.as_deref().map(|around| (around, like.as_deref())), seal)?;
+                kit::apply_overrides(&out, &ids, &set).and_then(|()| kit::cover_public_url(&out, &ids)).map_err(failed)?;
                 kit::add_names(&out, &ids, &names).map_err(failed)
             })
         }

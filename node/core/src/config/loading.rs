@@ -68,6 +68,18 @@ impl Config {
         Ok(config)
     }
 
+    /// These settings with `table.key=value` pairs applied, and validated.
+    pub(crate) fn with_overrides(&self, flags: &[String]) -> Result<Config, ConfigError> {
+        let invalid =
+            |cause: toml::de::Error| ConfigError::Overlay { origin: "--set".into(), cause: text::flaw_of_overlay(&cause) };
+        let mut table: toml::Table = toml::from_str(&self.to_toml()).map_err(invalid)?;
+        overlay::flags(&mut table, flags)?;
+        let mut config: Config = table.try_into().map_err(invalid)?;
+        config.leave_out_what_is_empty();
+        config.check()?;
+        Ok(config)
+    }
+
     /// Optional settings that are empty count as not set. An empty path would otherwise mean the directory of the settings file.
     fn leave_out_what_is_empty(&mut self) {
         let Config { listen, advertise, tls, seal, outgoing, journal, backup, checkpoints, telemetry, scaling, .. } = self;

@@ -119,7 +119,7 @@ fn host(config: &Config) -> String {
 }
 
 /// The settings as they are written, with relative paths.
-fn settings_in(home: &Path) -> Result<Config, KitError> {
+pub(super) fn settings_in(home: &Path) -> Result<Config, KitError> {
     let path = home.join("holdfast.toml");
     let parsed = toml::from_str::<Config>(&String::from_utf8_lossy(&read(path.clone())?));
     // The parser's message may quote a password.

@@ -1,0 +1,65 @@
+//! `holdfastd kit --set`: settings that are written into the nodes' files, so that nobody has to edit those.
+
+use super::issuing::{add_names, is_foreign, names_in, nodes_of, replace};
+use super::node_config::settings;
+use super::public_certificate::settings_in;
+use super::{KitError, NodePlan, node_directory};
+use crate::config::Config;
+use std::path::Path;
+use tonic::codegen::http::Uri;
+
+/// Checks `table.key=value` pairs for nodes that do not exist yet.
+///
+/// # Errors
+/// When a setting is unknown or invalid, or contradicts a node's plan.
+pub fn check_overrides(nodes: &[NodePlan], overrides: &[String]) -> Result<(), KitError> {
+    if overrides.is_empty() {
+        return Ok(());
+    }
+    super::check(nodes)?;
+    nodes.iter().try_for_each(|node| overridden(&settings(node), overrides).map(drop))
+}
+
+/// Writes them into the settings of the nodes `ids`, or of all nodes if none is named.
+///
+/// # Errors
+/// As [`check_overrides`], before any file is changed; or when a file cannot be read or written.
+pub fn apply_overrides(directory: &Path, ids: &[u64], overrides: &[String]) -> Result<(), KitError> {
+    if overrides.is_empty() {
+        return Ok(());
+    }
+    let ids = if ids.is_empty() { nodes_of(directory)? } else { ids.to_vec() };
+    let mut changed = Vec::new();
+    for id in &ids {
+        let home = node_directory(directory, *id);
+        changed.push((overridden(&settings_in(&home)?, overrides)?, home.join("holdfast.toml")));
+    }
+    changed.iter().try_for_each(|(config, path)| replace(path, config.to_toml().as_bytes(), 0o644))?;
+    cover_public_url(directory, &ids)
+}
+
+/// Adds the host of `http.public_url` to the certificates of these nodes, so that the name can point to any of them.
+///
+/// # Errors
+/// When the kit is incomplete.
+pub fn cover_public_url(directory: &Path, ids: &[u64]) -> Result<(), KitError> {
+    for id in ids {
+        let home = node_directory(directory, *id);
+        let url = settings_in(&home)?.http.base_url().and_then(|url| url.parse::<Uri>().ok());
+        let Some(host) = url.as_ref().and_then(Uri::host).map(|host| host.trim_matches(['[', ']']).to_owned()) else { continue };
+        let certificate = home.join("tls/client.pem");
+        if !names_in(&certificate)?.contains(&host) && !is_foreign(&certificate, &super::ca::signer(directory)?.0) {
+            add_names(directory, &[*id], &[host])?;
+        }
+    }
+    Ok(())
+}
+
+fn overridden(config: &Config, overrides: &[String]) -> Result<Config, KitError> {
+    let changed = config.with_overrides(overrides).map_err(|error| KitError::Plan(error.to_string()))?;
+    if changed.node != config.node || changed.member() != config.member() {
+        let why = "--set cannot change a node's id, zone, data directory or advertised addresses, because its other files depend on them";
+        return Err(KitError::Plan(why.into()));
+    }
+    Ok(changed)
+}
