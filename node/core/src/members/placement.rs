@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A follower that has not answered for so long is not there.
-const SILENT: Duration = Duration::from_secs(2);
+pub(super) const SILENT: Duration = Duration::from_secs(2);
+
+/// The zone of a node whose platform does not tell it. An empty `node.zone` would keep the zone that the cluster has recorded.
+pub const UNKNOWN_ZONE: &str = "unknown";
 
 /// Votes in each zone. A node without a zone stands in one of its own.
 fn votes(members: &[MemberState]) -> BTreeMap<String, usize> {
@@ -17,7 +20,10 @@ fn votes(members: &[MemberState]) -> BTreeMap<String, usize> {
 }
 
 fn zone_of(member: &MemberState) -> String {
-    if member.member.zone.is_empty() { format!("of node {} alone", member.id) } else { member.member.zone.clone() }
+    match member.member.zone.as_str() {
+        "" | UNKNOWN_ZONE => format!("of node {} alone", member.id),
+        zone => zone.to_owned(),
+    }
 }
 
 /// A zone whose loss would lose the majority, though members stand in other zones: it, its votes, and all votes.

@@ -209,6 +209,7 @@ impl Seen {
     }
 
     fn zones(&self) -> Indicator {
+        let zones: Vec<&str> = self.members.iter().filter(|one| one.voter).map(|one| one.member.zone.as_str()).collect();
         match placement::overloaded(&self.members) {
             Some((zone, votes, all)) => {
                 let words = format!(
@@ -216,6 +217,13 @@ impl Seen {
                      voter"
                 );
                 warn("zones", words).with(votes as f64, "votes in one zone")
+            }
+            None if zones.len() > 1 && zones.contains(&placement::UNKNOWN_ZONE) => {
+                warn("zones", "the zone of a voter is unknown, so one zone may hold the majority: set node.zone".to_owned())
+            }
+            None if zones.contains(&"") => pass("zones", "not checked, because node.zone is not set on every voter".to_owned()),
+            None if zones.windows(2).all(|pair| pair[0] == pair[1]) => {
+                pass("zones", "all voters are in one zone: losing it stops the cluster".to_owned())
             }
             None => pass("zones", "voters are spread over zones as evenly as the members allow".to_owned()),
         }
