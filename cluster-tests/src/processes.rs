@@ -426,5 +426,6 @@ pub fn learner(plan: &NodePlan) -> v1::AddLearnerRequest {
         zone: plan.zone.clone(),
         peer_address: plan.peer.clone(),
         client_address: plan.client.clone(),
+        auto_promote: false,
     }
 }

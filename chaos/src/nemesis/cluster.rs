@@ -120,6 +120,7 @@ async fn add(scene: &Scene, place: &Place) -> Result<(), Trouble> {
         zone: place.zone.clone(),
         peer_address: place.peer.clone(),
         client_address: place.client.clone(),
+        auto_promote: false,
     };
     until_done("add a learner", || async {
         match scene.asking().cluster().add_learner(request.clone()).await {

@@ -173,7 +173,7 @@ impl World {
         kit::add_node(&self.kit(), &plan).map_err(|error| error.to_string())?;
         self.seat(plan.id, level)?;
         let NodePlan { id, zone, client, peer } = plan;
-        Ok(v1::AddLearnerRequest { node_id: id, zone, client_address: client, peer_address: peer })
+        Ok(v1::AddLearnerRequest { node_id: id, zone, client_address: client, peer_address: peer, auto_promote: false })
     }
 
     /// A node is about to leave the cluster.

@@ -47,6 +47,8 @@ pub enum MembersEvent {
     StandbyMarked { node: NodeName },
     /// A voter has lost that mark.
     StandbyUnmarked { node: NodeName },
+    /// A learner is to become a voter once it has caught up.
+    AutoPromotionRequested { node: NodeName },
 }
 
 /// A node's number as records name it: `node-<number>`.
@@ -101,6 +103,10 @@ pub enum MembersUpkeep {
         nodes: Vec<u64>,
         is_marked: bool,
     },
+    /// Has a learner promoted once it has caught up.
+    AutoPromote {
+        node: u64,
+    },
 }
 
 /// One member.
@@ -128,6 +134,8 @@ pub struct MembersState {
     pub(crate) marked_standbys: OrdSet<u64>,
     /// Nodes that a recovery or a promotion left behind, and that have not been members since.
     pub(crate) left_behind: OrdSet<u64>,
+    /// Learners that the leader promotes by itself. Invariant: all of them are in `members`, and none is a standby.
+    pub(crate) auto_promoted: OrdSet<u64>,
 }
 
 /// One piece of it in a snapshot.
@@ -140,6 +148,7 @@ pub enum MembersPiece {
     Level(u32),
     Standby(u64),
     LeftBehind(u64),
+    AutoPromoted(u64),
 }
 
 impl MembersEvent {
@@ -153,6 +162,7 @@ impl MembersEvent {
             MembersEvent::LevelRaised { .. } => Operation::LevelRaised,
             MembersEvent::StandbyMarked { .. } => Operation::StandbyMarked,
             MembersEvent::StandbyUnmarked { .. } => Operation::StandbyUnmarked,
+            MembersEvent::AutoPromotionRequested { .. } => Operation::MemberAutoPromote,
         }
     }
 
@@ -162,9 +172,10 @@ impl MembersEvent {
         match self {
             MembersEvent::MemberSeen { node, seat } => node.0.len() + seat.zone.len(),
             MembersEvent::MemberAnnounced { node, build } => node.0.len() + build.version.len(),
-            MembersEvent::MemberLeft { node } | MembersEvent::StandbyMarked { node } | MembersEvent::StandbyUnmarked { node } => {
-                node.0.len()
-            }
+            MembersEvent::MemberLeft { node }
+            | MembersEvent::StandbyMarked { node }
+            | MembersEvent::StandbyUnmarked { node }
+            | MembersEvent::AutoPromotionRequested { node } => node.0.len(),
             MembersEvent::LevelRaised { .. } => 0,
         }
     }
@@ -177,6 +188,7 @@ impl MembersEvent {
             | MembersEvent::MemberLeft { node }
             | MembersEvent::StandbyMarked { node }
             | MembersEvent::StandbyUnmarked { node }
+            | MembersEvent::AutoPromotionRequested { node }
             | MembersEvent::MemberAnnounced { node, .. } => What::system(&node.0),
             MembersEvent::LevelRaised { level } => What { version: u64::from(*level), ..What::system("features") },
         }
@@ -192,6 +204,7 @@ impl MembersUpkeep {
             MembersUpkeep::Announce { .. } => Operation::MemberAnnounced,
             MembersUpkeep::MarkStandbys { is_marked: true, .. } => Operation::StandbyMarked,
             MembersUpkeep::MarkStandbys { is_marked: false, .. } => Operation::StandbyUnmarked,
+            MembersUpkeep::AutoPromote { .. } => Operation::MemberAutoPromote,
         };
         (operation, String::new(), "members".to_owned())
     }
@@ -218,6 +231,11 @@ impl MembersState {
     /// The ids of all standbys.
     pub fn standbys(&self) -> impl Iterator<Item = u64> + '_ {
         self.marked_standbys.iter().copied().filter(|node| self.is_standby(*node))
+    }
+
+    /// The learners that the leader promotes by itself, once they have started and announced their build.
+    pub fn awaiting_vote(&self) -> impl Iterator<Item = u64> + '_ {
+        self.auto_promoted.iter().copied().filter(|node| self.build(*node).is_some())
     }
 
     /// Whether a node was a member and is none any more.
@@ -282,6 +300,9 @@ impl MembersState {
                 let node = number(node)?;
                 self.gone.remove(&node);
                 self.left_behind.remove(&node);
+                if seat.voter {
+                    self.auto_promoted.remove(&node);
+                }
                 let announced = self.announced.remove(&node);
                 let known = self.members.get(&node);
                 let build = known.and_then(|member| member.build.clone()).or(announced);
@@ -292,6 +313,7 @@ impl MembersState {
                 let node = number(node)?;
                 self.members.remove(&node);
                 self.marked_standbys.remove(&node);
+                self.auto_promoted.remove(&node);
                 self.announced.remove(&node);
                 // Autoscaling would make this set grow without a bound.
                 if at.level < READ_NODES_LEVEL || !READ_NODE_IDS.contains(&node) {
@@ -318,6 +340,15 @@ impl MembersState {
                     return Err("only a member that is not a read node can be a standby");
                 }
                 self.marked_standbys.insert(node);
+                self.auto_promoted.remove(&node);
+            }
+            MembersEvent::AutoPromotionRequested { node } => {
+                let node = number(node)?;
+                let is_learner = self.members.get(&node).is_some_and(|member| !member.seat.voter);
+                if !is_learner || READ_NODE_IDS.contains(&node) || self.is_marked_standby(node) {
+                    return Err("only a learner that is neither a read node nor a standby can be promoted automatically");
+                }
+                self.auto_promoted.insert(node);
             }
             MembersEvent::StandbyUnmarked { node } => drop(self.marked_standbys.remove(&number(node)?)),
         }
@@ -333,6 +364,7 @@ impl MembersState {
             .chain((self.level > 0).then_some(MembersPiece::Level(self.level)))
             .chain(self.marked_standbys.iter().copied().map(MembersPiece::Standby))
             .chain(self.left_behind.iter().copied().map(MembersPiece::LeftBehind))
+            .chain(self.auto_promoted.iter().copied().map(MembersPiece::AutoPromoted))
     }
 
     /// Takes in one piece of a snapshot.
@@ -343,6 +375,7 @@ impl MembersState {
             MembersPiece::Announced(node, build) => drop(self.announced.insert(node, build)),
             MembersPiece::Level(level) => self.level = level,
             MembersPiece::LeftBehind(node) => drop(self.left_behind.insert(node)),
+            MembersPiece::AutoPromoted(node) => drop(self.auto_promoted.insert(node)),
             MembersPiece::Standby(node) => drop(self.marked_standbys.insert(node)),
         }
     }

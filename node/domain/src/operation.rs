@@ -384,6 +384,8 @@ table! {
     StandbyMarked = 862 "standby.marked" nothing Progress Admin,
     /// Record that a member is not a standby, because it votes. Recorded by the leader.
     StandbyUnmarked = 863 "standby.unmarked" nothing Progress Admin,
+    /// Record that a new learner becomes a voter once it has caught up. Recorded by the leader.
+    MemberAutoPromote = 925 "member.auto-promote" nothing Progress Admin,
     // 270 to 279: self-repair.
     /// Record that a node found damage and is repairing it.
     RepairBegin = 270 "repair.began" nothing Progress Admin,

@@ -126,6 +126,7 @@ pub(super) fn watch_standbys(
     until(stop, tasks, standbys.clone().monitor(transport));
     until(stop, tasks, standbys.clone().check_journals(engine.clone()));
     until(stop, tasks, standbys.clone().finish_switches(engine.clone()));
+    until(stop, tasks, members::auto_promotion::run(engine.clone(), standbys.clone()));
 }
 
 /// Has people know before it hurts.

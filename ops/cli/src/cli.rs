@@ -207,6 +207,7 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         Command::Completion(_)
         | Command::Man(_)
         | Command::Init(_)
+        | Command::Install(_)
         | Command::Version
         | Command::ExitCodes
         | Command::Session(commands::session::Command::Prune { follow: Some(_) })

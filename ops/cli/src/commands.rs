@@ -24,6 +24,7 @@ pub(crate) mod grants;
 pub(crate) mod group;
 pub(crate) mod import;
 pub(crate) mod init;
+pub(crate) mod install;
 pub(crate) mod issuer;
 pub(crate) mod key;
 pub(crate) mod lease;
@@ -31,6 +32,7 @@ mod location;
 pub(crate) mod login;
 pub(crate) mod machine;
 pub(crate) mod maintenance;
+mod new_node;
 pub(crate) mod offboard;
 pub(crate) mod operator;
 pub(crate) mod pdca;
@@ -189,6 +191,8 @@ commands! {
     /// Search, follow, verify and export the audit log (journal).
     #[command(subcommand)]
     Audit(audit::Command),
+    /// Set up this machine as the first server, or as a further node.
+    Install(Box<install::Install>),
     /// Show the cluster's status and manage its members.
     #[command(subcommand)]
     Cluster(cluster::Command),
@@ -315,6 +319,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Policy(command) => command.run(session).await,
         Command::Role(command) => command.run(session).await,
         Command::Audit(command) => command.run(session).await,
+        Command::Install(command) => command.run(session).await,
         Command::Cluster(command) => command.run(session).await,
         Command::Snapshot(command) => command.run(session).await,
         Command::Drill(command) => command.run(session).await,

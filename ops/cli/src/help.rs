@@ -20,7 +20,7 @@ pub(crate) const GROUPS: [(&str, &str); 8] = [
     ("Rotate and synchronize", "rotate connection expiry creds lease store route"),
     ("Encrypt, sign and issue certificates", "transit pki ssh"),
     ("Audit and protect", "audit posture exposure remediation scan rule alert detect protect"),
-    ("Operate a cluster", "cluster operator key snapshot drill maintenance"),
+    ("Operate a cluster", "install cluster operator key snapshot drill maintenance"),
     ("About this program", "completion man version exit-codes"),
 ];
 

@@ -24,6 +24,9 @@ pub(crate) struct Ticket {
     pub(crate) authority: String,
     /// The wrapping token.
     pub(crate) token: Zeroizing<String>,
+    /// Whether the leader makes the node a voter once it has caught up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) auto_promote: bool,
     /// Whether the node's files hold a setup code. For the version of the text; not read back.
     #[serde(skip)]
     pub(crate) has_setup_code: bool,
@@ -74,6 +77,7 @@ mod tests {
         Ticket {
             addresses: vec![address.into()],
             server_name: None,
+            auto_promote: false,
             authority: "-----BEGIN CERTIFICATE-----\n".into(),
             token: Zeroizing::new("hfw_topsecret".into()),
             has_setup_code: false,

@@ -261,7 +261,9 @@ fn speaks_for_itself(peer: u64, ask: &Ask, command: &Command) -> Result<(), Stri
             | Upkeep::Repair(RepairUpkeep::Report { node, .. })
             | Upkeep::Keys(KeysUpkeep::NodeUnsealed { node, .. } | KeysUpkeep::NodeSealedAlone { node, .. }) => Some(*node),
             // The node that leads sees them, and has nobody to forward it to.
-            Upkeep::Members(MembersUpkeep::See { .. }) => return Err("only the leader may update the member list".into()),
+            Upkeep::Members(MembersUpkeep::See { .. } | MembersUpkeep::AutoPromote { .. }) => {
+                return Err("only the leader may update the member list".into());
+            }
             Upkeep::Rotation(_) => return Err("only the leader may run automatic rotations".into()),
             _ => None,
         },

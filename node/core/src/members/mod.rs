@@ -1,6 +1,7 @@
 //! Keeping the journal and the state told of who belongs to the cluster: the node that leads reports what replication has, and every node
 //! says what it understands.
 
+pub mod auto_promotion;
 mod gate;
 pub mod greetings;
 pub mod moved;

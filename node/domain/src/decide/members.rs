@@ -17,6 +17,10 @@ pub(crate) fn upkeep(state: &State, context: &Context, command: &MembersUpkeep) 
     let mut events = match command {
         MembersUpkeep::See { members } => seen(state, members)?,
         MembersUpkeep::MarkStandbys { nodes, is_marked } => standby_marks(state, nodes, *is_marked)?,
+        MembersUpkeep::AutoPromote { node } => {
+            state.check_level(Operation::MemberAutoPromote)?;
+            vec![MembersEvent::AutoPromotionRequested { node: NodeName::of(*node) }]
+        }
         MembersUpkeep::Announce { node, build } => {
             let version = limits::cut(build.version.clone(), limits::NAME_BYTES_MAX);
             let build = Build { level: build.level, version };

@@ -98,6 +98,9 @@ impl ClusterService {
             return Err(Refused::unavailable(NOT_RECORDED));
         }
         let member = Member { peer_address: message.peer_address, client_address: message.client_address, zone: message.zone };
+        if message.auto_promote {
+            return self.add_future_voter(message.node_id, member).await;
+        }
         self.changed(self.replica.add_learner(message.node_id, member).await)
     }
 
@@ -326,6 +329,26 @@ impl ClusterService {
                 Err(_) => tokio::time::sleep(ANSWER_LOOK).await,
             }
         }
+    }
+
+    /// A repeated call completes one that was interrupted between its two steps.
+    async fn add_future_voter(&self, node: u64, member: Member) -> Reply<v1::MembershipResponse> {
+        self.door.view().state.check_level(Operation::MemberAutoPromote)?;
+        if is_read_node(node) {
+            return Err(Refused::invalid_argument("a read node never votes: omit auto_promote"));
+        }
+        let is_added = self.replica.members().get(&node).is_some_and(|known| !known.voter && known.member == member);
+        if !self.leads() {
+            return self.changed(Err(MembershipError::NotLeader { leader: self.replica.leader().map(|leader| leader.id) }));
+        }
+        if !is_added {
+            self.changed(self.replica.add_learner(node, member).await)?;
+        }
+        if !self.is_told().await {
+            return Err(Refused::unavailable(NOT_RECORDED));
+        }
+        members::auto_promotion::request(&self.door.engine, node).await?;
+        self.changed(Ok(()))
     }
 
     /// Waits until the state knows all changes of members; whether it does.

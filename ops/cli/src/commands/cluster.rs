@@ -2,8 +2,9 @@
 
 mod certificate_check;
 mod health;
-mod invite;
-mod join;
+pub(super) mod invite;
+pub(super) mod join;
+mod kit_node;
 mod standby;
 
 use std::io::{self, Write};
@@ -47,7 +48,7 @@ Examples:
         node: Option<NodeName>,
     },
     /// Add a new node as a learner, and create a single-use ticket (join token) for its files.
-    Invite(invite::Invite),
+    Invite(Box<invite::Invite>),
     /// Fetch a new node's files with its ticket. Run it on that machine; no token or settings are needed.
     Join(join::Join),
     Rejoin(standby::Rejoin),
@@ -158,7 +159,7 @@ impl Command {
             Command::Rejoin(command) => command.run(session).await,
             Command::Join(command) => command.run(session).await,
             Command::AddLearner { node_id, zone, peer_address, client_address } => {
-                let request = v1::AddLearnerRequest { node_id, zone, peer_address, client_address };
+                let request = v1::AddLearnerRequest { node_id, zone, peer_address, client_address, auto_promote: false };
                 let answer = client.await?.cluster().add_learner(request).await.doing(|| format!("add node {node_id}"))?;
                 changed(session, &format!("node {node_id} is a learner"), node_id, &answer)
             }

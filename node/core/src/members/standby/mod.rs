@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 /// The standbys of the cluster, as this node knows them.
 pub struct Standbys {
-    replica: Replica,
+    pub(super) replica: Replica,
     published: Arc<Published>,
     channels: PeerChannels,
     /// Kept while this node leads.

@@ -45,6 +45,7 @@ impl Restore<'_> {
                 | MembersEvent::MemberLeft { .. }
                 | MembersEvent::MemberAnnounced { .. }
                 | MembersEvent::LevelRaised { .. }
+                | MembersEvent::AutoPromotionRequested { .. }
                 | MembersEvent::StandbyMarked { .. }
                 | MembersEvent::StandbyUnmarked { .. },
             )

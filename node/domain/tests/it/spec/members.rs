@@ -50,6 +50,15 @@ pub(crate) fn with_standby(request: Request) -> Request {
     })
 }
 
+/// Asks for the automatic promotion of `node` in a cluster whose node 2 is a learner.
+pub(crate) fn auto_promote_at(level: u32, node: u64) -> Request {
+    Box::new(move |world| {
+        all_understand(level)(world);
+        world.establish_all([see(&[(1, "a", true), (2, "b", false)])]);
+        upkeep(MembersUpkeep::AutoPromote { node })(world)
+    })
+}
+
 fn add(node: u64) -> Request {
     Box::new(move |_| Command::Cluster { operation: Operation::ClusterAddLearner, node })
 }
@@ -147,6 +156,25 @@ fn standbys_need_their_feature_level_and_hold_back_the_next() {
     assert_eq!(world.state.members().level(), STANDBY_LEVEL);
 }
 
+#[test]
+fn a_learner_awaits_its_vote_from_its_start_until_it_votes_leaves_or_becomes_a_standby() {
+    for end in [see(&[(1, "a", true), (2, "b", true)]), see(&[(1, "a", true)]), mark_standbys(&[2], true)] {
+        let world = given([]).when("nobody", auto_promote_at(NEWEST_LEVEL, 2)).then_is_done();
+        assert_eq!(world.state.members().awaiting_vote().count(), 0);
+        let world = world.when("nobody", announce(2, NEWEST_LEVEL)).then_is_done();
+        assert_eq!(world.state.members().awaiting_vote().collect::<Vec<_>>(), [2]);
+        let world = world.when("nobody", end).then_is_done();
+        assert_eq!(world.state.members().awaiting_vote().count(), 0);
+    }
+}
+
+#[test]
+fn automatic_promotion_needs_a_learner_and_an_upgraded_cluster() {
+    for (level, node) in [(STANDBY_LEVEL, 2), (NEWEST_LEVEL, 1), (NEWEST_LEVEL, 3)] {
+        assert!(given([]).when("nobody", auto_promote_at(level, node)).answer.is_err(), "node {node} at level {level}");
+    }
+}
+
 /// Names every variant: a new one does not compile until it stands here.
 fn name(event: &MembersEvent) -> &'static str {
     match event {
@@ -156,6 +184,7 @@ fn name(event: &MembersEvent) -> &'static str {
         MembersEvent::LevelRaised { .. } => "LevelRaised",
         MembersEvent::StandbyMarked { .. } => "StandbyMarked",
         MembersEvent::StandbyUnmarked { .. } => "StandbyUnmarked",
+        MembersEvent::AutoPromotionRequested { .. } => "AutoPromotionRequested",
     }
 }
 
@@ -168,6 +197,7 @@ fn the_bytes_of_every_event_of_members_never_drift() {
         MembersEvent::LevelRaised { level: 2 },
         MembersEvent::StandbyMarked { node: NodeName::of(3) },
         MembersEvent::StandbyUnmarked { node: NodeName::of(3) },
+        MembersEvent::AutoPromotionRequested { node: NodeName::of(3) },
     ];
     let line = |event: MembersEvent| {
         let named = name(&event).to_owned();

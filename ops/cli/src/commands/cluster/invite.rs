@@ -14,11 +14,13 @@ use serde_json::json;
 use tonic::Code;
 use zeroize::Zeroizing;
 
+use super::kit_node::{KitNode, next_id};
 use crate::{
-    commands::{token::new_private_file, unwrap},
+    commands::{new_node::NewNode, token::new_private_file, unwrap},
     documents::{toml, typed},
     exit::{Doing, Exit, Failure},
     node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS, SETUP_CODE},
+    numbers,
     output::{Format, time},
     settings::Session,
     ticket::Ticket,
@@ -26,19 +28,28 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast cluster invite kit/node4
-  holdfast cluster invite kit/node4 --ttl 15m --out node4.ticket
+  holdfast cluster invite kit --host 10.0.0.2 --zone b --out node2.ticket
+  holdfast cluster invite kit/node4 --ttl 15m
 
-`holdfastd kit --out kit --add --node id=4,…` creates the directory. Its files are stored encrypted in the cluster, and the ticket fetches
-them once: run `holdfast cluster join` on the node's machine. Anyone with the ticket gets the node's keys. If it is lost or expires, invite again.";
+With --host, the node is added to the kit with the settings of the others, and becomes a voter once it has caught up.
+Its files are stored encrypted in the cluster, and the ticket fetches them once: run `holdfast install --ticket` on the node's machine.
+Anyone with the ticket gets the node's keys.";
 
 /// Add a new node as a learner, and create a single-use ticket (join token) for its files.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Invite {
-    /// The node's directory in the kit.
+    /// The kit; or, without --host, a node's directory that `holdfastd kit --add` created.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
+    #[command(flatten)]
+    node: NewNode,
+    /// The new node's id (default: the next free one).
+    #[arg(long, value_name = "NODE_ID", value_parser = numbers::id)]
+    id: Option<u64>,
+    /// Do not make the node a voter, for example because it is to replace another.
+    #[arg(long)]
+    learner: bool,
     /// How long the ticket is valid, at most a week.
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_bound_ms)]
     ttl: u64,
@@ -49,21 +60,40 @@ pub(crate) struct Invite {
 
 impl Invite {
     pub(crate) async fn run(self, session: &Session, is_standby: bool) -> Result<(), Failure> {
-        let home = self.directory.display();
+        if self.node.host.is_none() {
+            return self.invite(&self.directory, session, is_standby).await;
+        }
+        let status =
+            session.client().await?.cluster().status(v1::StatusRequest {}).await.doing(|| "list the members".to_owned())?;
+        let (members, peer) = (status.members, self.node.peer_address());
+        if let Some(old) = members.iter().find(|member| member.peer_address == peer && !self.learner) {
+            let id = old.node_id;
+            let next = if old.voter {
+                format!("to replace it, add --learner, and run `holdfast cluster replace {id} --by NEW` afterwards")
+            } else {
+                format!("if its ticket is lost or has expired, run `holdfast cluster remove {id}` first")
+            };
+            return Err(
+                Failure::new(Exit::Conflict, "cannot invite the node", format!("node {id} has the address {peer}")).next(next)
+            );
+        }
+        let id = self.id.unwrap_or_else(|| next_id(&self.directory, &members));
+        let added = KitNode::add(&self.directory, id, &self.node, session)?;
+        added.check_cluster(&status.cluster_id).inspect_err(|_| added.undo())?;
+        self.invite(&added.directory, session, is_standby).await.inspect_err(|_| added.undo())?;
+        added.remove_data()
+    }
+
+    async fn invite(&self, directory: &Path, session: &Session, is_standby: bool) -> Result<(), Failure> {
+        let home = directory.display();
         let unfit = |why: String| {
-            let next = "`holdfastd kit --out kit --add --node id=…` creates a new node's directory";
+            let next = "name the kit with --host, or a directory that `holdfastd kit --out kit --add --node id=…` created";
             Failure::usage(format!("cannot invite the node in {home}"), why, next)
         };
-        let files = NodeFiles::read(&self.directory).map_err(unfit)?;
-        let guest = guest(files.file(SETTINGS).unwrap_or_default()).map_err(unfit)?;
-        let authority = session.authority()?.and_then(|pem| String::from_utf8(pem).ok());
-        let authority = authority.ok_or_else(|| {
-            Failure::usage(
-                "cannot create a ticket",
-                "no CA certificate is configured for the new node to trust",
-                "give --ca-file FILE",
-            )
-        })?;
+        let files = NodeFiles::read(directory).map_err(unfit)?;
+        let mut guest = guest(files.file(SETTINGS).unwrap_or_default()).map_err(unfit)?;
+        guest.auto_promote = self.node.host.is_some() && !self.learner && !is_standby;
+        let authority = authority(&files, session)?;
         let client = session.client().await?;
         let members = members(&client).await?;
         let is_there = is_there(&guest, &members)?;
@@ -81,6 +111,7 @@ impl Invite {
         let ticket = Ticket {
             addresses: addresses(&members, &session.addresses),
             server_name: session.server_name.clone(),
+            auto_promote: guest.auto_promote,
             authority,
             token: Zeroizing::new(wrapped.token.clone()),
             has_setup_code: files.file(SETUP_CODE).is_some(),
@@ -96,7 +127,7 @@ impl Invite {
             })?;
         }
         self.show(session, &guest, &wrapped, &text)?;
-        self.advise(session, guest.node_id, is_there, is_standby);
+        self.advise(session, &guest, is_there, is_standby);
         Ok(())
     }
 
@@ -122,22 +153,35 @@ impl Invite {
         session.out.show(&shown, |out| writeln!(out, "{}", text.as_str()))
     }
 
-    fn advise(&self, session: &Session, id: u64, is_there: bool, is_standby: bool) {
-        let out = &session.out;
+    fn advise(&self, session: &Session, guest: &v1::AddLearnerRequest, is_there: bool, is_standby: bool) {
+        let (out, id) = (&session.out, guest.node_id);
         let home = self.directory.display();
         if is_there {
             let earlier = "an earlier ticket stays valid until it expires, so do not run a node that joined with it";
             out.note(&format!("node {id} is a learner already: {earlier}"));
         }
         let ticket = self.out.as_deref().map_or(Path::new("FILE"), |path| path).display();
-        out.note(&format!("on the machine of node {id}: holdfast cluster join --ticket @{ticket} --out DIR"));
+        out.note(&format!("on the machine of node {id}: holdfast install --ticket @{ticket}"));
+        out.note(&format!("or, to fetch only its files: holdfast cluster join --ticket @{ticket} --out DIR"));
         if is_standby {
             out.note("to see whether it has caught up: holdfast cluster standby status");
-        } else {
+        } else if !guest.auto_promote {
             out.note(&format!("when it has caught up: holdfast cluster promote {id}, or replace OLD --by {id}"));
+        }
+        if self.node.host.is_some() {
+            return;
         }
         out.note(&format!("delete {home}/data once the node is up: a node that lost its data must not rejoin under the same id"));
     }
+}
+
+/// The CAs that the new machine trusts: those of this client, which may know only a public certificate's, and the cluster's own.
+fn authority(files: &NodeFiles, session: &Session) -> Result<String, Failure> {
+    let own = String::from_utf8_lossy(files.file("tls/ca.pem").unwrap_or_default()).into_owned();
+    Ok(match session.authority()?.and_then(|pem| String::from_utf8(pem).ok()) {
+        Some(trusted) if trusted.trim() != own.trim() => format!("{trusted}\n{own}"),
+        _ => own,
+    })
 }
 
 /// Wraps first: what was wrapped and handed to nobody ends by itself, a learner without a ticket would wait for good.
@@ -233,7 +277,7 @@ struct Addresses {
 }
 
 /// How the cluster is told of the node with these settings.
-fn guest(settings: &[u8]) -> Result<v1::AddLearnerRequest, String> {
+pub(crate) fn guest(settings: &[u8]) -> Result<v1::AddLearnerRequest, String> {
     let text = std::str::from_utf8(settings).map_err(|_| format!("{SETTINGS} is not text"))?;
     let Settings { node, listen, advertise } =
         toml::read(text).and_then(typed::of).map_err(|flaw| format!("{SETTINGS}: {flaw}"))?;
@@ -249,6 +293,7 @@ fn guest(settings: &[u8]) -> Result<v1::AddLearnerRequest, String> {
         zone: node.zone,
         client_address: address("client", advertise.client, listen.client)?,
         peer_address: address("peer", advertise.peer, listen.peer)?,
+        auto_promote: false,
     })
 }
 

@@ -24,7 +24,8 @@ Examples:
   holdfast cluster join --ticket @node4.ticket --out /var/lib/holdfast/node4
   holdfast cluster join --ticket '?' --out node4
 
-The ticket contains the cluster's addresses and CA: no token is needed, and connection settings are ignored. It works once.";
+The ticket contains the cluster's addresses and CA: no token is needed, and connection settings are ignored. It works once.
+With the package, use `holdfast install --ticket` instead, which also starts the node.";
 
 /// Fetch a new node's files with its ticket. Run it on that machine; no token or settings are needed.
 #[derive(Args)]
@@ -46,35 +47,39 @@ impl Join {
 
     /// Writes the node's files, and returns the command that starts it.
     pub(super) async fn fetch(&self, session: &Session) -> Result<String, Failure> {
-        let ticket = self.ticket()?;
-        let client = client_of(&ticket, session).await?;
         let home = self.out.as_path();
-        let no_room = |error| Failure::io(format!("cannot create a node's directory in {}", home.display()), &error);
-        let is_new = node_files::make_room(home)
-            .map_err(no_room)
-            .map_err(|failure| failure.next("the ticket was not used: name a directory that is empty or does not exist"))?;
-        let opened = open(&client, &ticket).await.inspect_err(|_| node_files::give_back(home, is_new))?;
-        // The ticket is used up now.
-        let written = NodeFiles::parse(&opened).and_then(|files| {
-            files.write(home).map_err(|error| error.to_string())?;
-            Ok(files)
-        });
-        let files = written.map_err(|why| {
-            let next = format!("the ticket is used up: empty {}, and have the node invited again", home.display());
-            Failure::new(Exit::Unexpected, format!("cannot write the node's files to {}", home.display()), why).next(next)
-        })?;
+        let files = download(&read_ticket(&self.ticket)?, home, session).await?;
         tell(session, home, files.file(SEAL).is_some());
         Ok(format!("holdfastd server --config {}/holdfast.toml", home.display()))
     }
+}
 
-    fn ticket(&self) -> Result<Ticket, Failure> {
-        let text = input::line_from(&self.ticket, "ticket")?.ok_or_else(|| {
-            let why = "arguments are visible to other processes and are saved in the shell history";
-            Failure::usage("a ticket was given on the command line", why, "give @FILE, - or ?, and have the node invited again")
-        })?;
-        let next = "`holdfast cluster invite` creates a ticket, which is one line of text";
-        Ticket::parse(&text).map_err(|why| Failure::usage("cannot use the ticket", why, next))
-    }
+/// Uses the ticket up, and writes its files to `home`.
+pub(crate) async fn download(ticket: &Ticket, home: &Path, session: &Session) -> Result<NodeFiles, Failure> {
+    let client = client_of(ticket, session).await?;
+    let no_room = |error| Failure::io(format!("cannot create a node's directory in {}", home.display()), &error);
+    let is_new = node_files::make_room(home)
+        .map_err(no_room)
+        .map_err(|failure| failure.next("the ticket was not used: name a directory that is empty or does not exist"))?;
+    let opened = open(&client, ticket).await.inspect_err(|_| node_files::give_back(home, is_new))?;
+    // The ticket is used up now.
+    let written = NodeFiles::parse(&opened).and_then(|files| {
+        files.write(home).map_err(|error| error.to_string())?;
+        Ok(files)
+    });
+    written.map_err(|why| {
+        let next = format!("the ticket is used up: empty {}, and have the node invited again", home.display());
+        Failure::new(Exit::Unexpected, format!("cannot write the node's files to {}", home.display()), why).next(next)
+    })
+}
+
+pub(crate) fn read_ticket(from: &str) -> Result<Ticket, Failure> {
+    let text = input::line_from(from, "ticket")?.ok_or_else(|| {
+        let why = "arguments are visible to other processes and are saved in the shell history";
+        Failure::usage("a ticket was given on the command line", why, "give @FILE, - or ?, and have the node invited again")
+    })?;
+    let next = "`holdfast cluster invite` creates a ticket, which is one line of text";
+    Ticket::parse(&text).map_err(|why| Failure::usage("cannot use the ticket", why, next))
 }
 
 /// A client that trusts the ticket's authority alone, and has no token.

@@ -31,8 +31,8 @@ pub(crate) enum Command {
     #[command(after_help = "Continue with `holdfast cluster join` on the node's machine.
 
 Examples:
-  holdfast cluster standby invite kit/node4 --out node4.ticket")]
-    Invite(invite::Invite),
+  holdfast cluster standby invite kit --host 10.1.0.4 --zone west-a --out node4.ticket")]
+    Invite(Box<invite::Invite>),
     /// Make a learner a standby, or add a node whose files you have copied yourself.
     #[command(after_help = "`holdfast cluster remove` removes a standby.
 
@@ -92,7 +92,13 @@ impl Add {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let (client, node_id) = (session.client().await?, self.node_id);
         if let Some((peer_address, client_address)) = self.peer_address.zip(self.client_address) {
-            let learner = v1::AddLearnerRequest { node_id, zone: self.zone.unwrap_or_default(), peer_address, client_address };
+            let learner = v1::AddLearnerRequest {
+                node_id,
+                zone: self.zone.unwrap_or_default(),
+                peer_address,
+                client_address,
+                auto_promote: false,
+            };
             if !invite::is_there_now(&client, &learner).await? {
                 check_can_add(&client, node_id).await?;
                 // It exists already if the answer to an earlier attempt was lost.

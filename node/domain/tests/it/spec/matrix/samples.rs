@@ -133,6 +133,7 @@ samples! {
     ClusterSwitch => By(members::with_standby(cluster_as(Operation::ClusterSwitch))),
     StandbyMarked => Itself(members::with_standby(members::mark_standbys(&[1], true))),
     StandbyUnmarked => Itself(members::with_standby(members::mark_standbys(&[2], false))),
+    MemberAutoPromote => Itself(members::auto_promote_at(Operation::MemberAutoPromote.level(), 2)),
     MemberSeen => Itself(members::see(&[(1, "a", true)])),
     MemberLeft => Itself(Box::new(|world| {
         let both = members::see(&[(1, "a", true), (2, "b", true)])(world);

@@ -66,7 +66,7 @@ ways! {
         AuditHead AuditAccess
         ClusterStatus ClusterAddLearner ClusterPromote ClusterRemove ClusterTransferLeader ClusterSnapshot ClusterDrain ClusterResume
         ClusterReplace ClusterDemote MemberSeen MemberLeft MemberAnnounced LevelRaised
-        ClusterAddStandby ClusterSwitch StandbyMarked StandbyUnmarked
+        ClusterAddStandby ClusterSwitch StandbyMarked StandbyUnmarked MemberAutoPromote
         SnapshotSaved SnapshotFailed SnapshotList SnapshotPrune SnapshotPruned DrillReport ClusterRestored ClusterRecovered
         TimelineForked VersionsReserved StandbyPromote BranchUpload BranchKept BranchClose
         // Values are wrapped anew within the nodes.

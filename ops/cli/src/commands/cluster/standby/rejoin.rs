@@ -106,6 +106,7 @@ async fn admit(client: &Client, old: &OldNode, is_standby: bool) -> Result<(), F
         zone: old.zone.clone(),
         peer_address: old.peer_address.clone(),
         client_address: old.client_address.clone(),
+        auto_promote: false,
     };
     if let Err(error) = client.cluster().add_learner(learner.clone()).await
         && !(error.code == Code::AlreadyExists && is_there_now(client, &learner).await?)

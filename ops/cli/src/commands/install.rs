@@ -1,0 +1,168 @@
+//! `holdfast install`: makes this machine a node. Its files come from a new kit, from a ticket, or from a directory.
+//!
+//! Every step can be repeated. `machine` remembers an unfinished installation, and refuses to touch any other.
+
+mod administrators;
+mod backups;
+mod first_server;
+mod machine;
+mod node_directory;
+
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use clap::{ArgGroup, Args};
+use proto_client::{Client, ClientConfig, v1};
+use serde_json::json;
+
+use self::{first_server::FirstServer, machine::Machine, node_directory::NodeDirectory};
+use crate::{
+    commands::cluster::join,
+    exit::{Doing, Exit, Failure},
+    input,
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast install --host 10.0.0.1 --admin ada
+  holdfast install --ticket @node2.ticket
+  holdfast install --from new/node11
+
+Run it as root, after installing the package. If it fails or is interrupted, run it again. It never overwrites an installed node.";
+
+/// How long a node may take to start and catch up, unless `--timeout` is given.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Set up this machine as the first server, or as a further node, and start its service.
+#[derive(Args)]
+#[command(after_help = EXAMPLES, group(ArgGroup::new("source").required(true).args(["ticket", "from", "host"])))]
+pub(crate) struct Install {
+    /// Join a cluster with a ticket from `holdfast cluster invite`: @FILE, - for standard input, or ? for a prompt.
+    #[arg(long, value_name = "FROM")]
+    ticket: Option<String>,
+    /// Install a node's directory of a kit, such as a restored node. Its data is moved, and the other files are copied.
+    #[arg(long, value_name = "DIR")]
+    from: Option<PathBuf>,
+    #[command(flatten)]
+    first_server: FirstServer,
+    /// Without systemd: a shell command that starts or restarts the node in the background.
+    #[arg(long, value_name = "COMMAND")]
+    start_command: Option<String>,
+    /// Install into etc/holdfast and var/lib/holdfast below this directory.
+    #[arg(long, value_name = "DIR", requires = "start_command")]
+    root: Option<PathBuf>,
+}
+
+impl Install {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let machine = Machine::lock(self.root.as_deref(), self.start_command)?;
+        match (self.ticket, self.from) {
+            (Some(ticket), _) => from_ticket(&machine, &ticket, session).await?,
+            (None, Some(directory)) => from_directory(&machine, &absolute(&directory)?, session)?,
+            (None, None) => self.first_server.install(&machine, session).await?,
+        }
+        machine.finish()
+    }
+}
+
+async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result<(), Failure> {
+    let ticket = join::read_ticket(from)?;
+    let source = format!("the ticket with the digest {:.16}", blake3::hash(ticket.token.as_bytes()).to_hex().as_str());
+    if !machine.resumes(&source)? {
+        machine.begin(&source)?;
+    }
+    // The ticket works once, so its files are kept until the installation has finished.
+    let (fetched, partial) = (machine.progress("node"), machine.progress("node.partial"));
+    if !fetched.exists() {
+        remove_directory(&partial)?;
+        join::download(&ticket, &partial, session).await?;
+        std::fs::rename(&partial, &fetched).map_err(cannot("create", &fetched))?;
+    }
+    let node = NodeDirectory::read(&fetched)?;
+    if ticket.auto_promote {
+        backups::check_shared(&node)?;
+    }
+    machine.install(&node, session)?;
+    if !node.has_key_file() {
+        let address = &node.member.client_address;
+        session.out.note(&format!("the node has no keys yet: run `holdfast operator adopt https://{address}`, then unseal it"));
+        return report(&node, "has started", session);
+    }
+    let client = connect(&node, &ticket.authority, session).await?;
+    let role = wait_until_ready(&client, &node, ticket.auto_promote, session).await?;
+    report(&node, &format!("has joined as a {role}"), session)
+}
+
+/// It does not wait for the node, which may need others for a quorum.
+fn from_directory(machine: &Machine, directory: &Path, session: &Session) -> Result<(), Failure> {
+    let source = format!("--from {}", directory.display());
+    let (resumes, node) = (machine.resumes(&source)?, NodeDirectory::read(directory)?);
+    if !resumes {
+        machine.begin(&source)?;
+    }
+    machine.install(&node, session)?;
+    report(&node, "has started", session)
+}
+
+fn report(node: &NodeDirectory, state: &str, session: &Session) -> Result<(), Failure> {
+    let (id, address) = (node.member.node_id, format!("https://{}", node.member.client_address));
+    session.out.done(&json!({ "node_id": id, "address": address }), &format!("node {id} at {address} {state}"))
+}
+
+/// A client of this node only, whatever the profile and the variables say. It trusts the node's CA and `other_ca`.
+async fn connect(node: &NodeDirectory, other_ca: &str, session: &Session) -> Result<Client, Failure> {
+    let mut config = ClientConfig::new([format!("https://{}", node.member.client_address)]);
+    config.ca_pem = Some(format!("{}\n{other_ca}", input::text_of(&node.path.join("tls/ca.pem"))?.as_str()).into_bytes());
+    config.timeout = session.timeout;
+    Ok(Client::connect(config).await?)
+}
+
+/// Returns the node's role: voter, learner or standby.
+async fn wait_until_ready(client: &Client, node: &NodeDirectory, must_vote: bool, session: &Session) -> Result<String, Failure> {
+    let (id, began) = (node.member.node_id, Instant::now());
+    let limit = if session.has_own_timeout() { session.timeout } else { START_TIMEOUT };
+    session.out.note(&format!("waiting for node {id}"));
+    loop {
+        let why = match client.cluster().health(v1::HealthRequest {}).await.doing(|| format!("reach node {id}")) {
+            Err(failure) => failure.why().to_owned(),
+            Ok(health) if health.node_id != id => format!("node {} answers at its address", health.node_id),
+            Ok(health) if !health.ready => {
+                let failed = health.indicators.into_iter().find(|indicator| indicator.status == "fail");
+                failed.map_or_else(|| "it is still starting".to_owned(), |indicator| indicator.says)
+            }
+            Ok(health) if matches!(health.role.as_str(), "leader" | "follower") => return Ok("voter".to_owned()),
+            Ok(health) if !must_vote => return Ok(health.role),
+            Ok(_) => format!("it has no vote; `holdfast cluster promote {id}` gives it one, or says why it cannot"),
+        };
+        if began.elapsed() > limit {
+            let next = "check `holdfastd check`, `journalctl -u holdfast` and the firewall, then run this command again";
+            return Err(Failure::new(Exit::Unavailable, format!("node {id} is not ready"), why).next(next));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn absolute(path: &Path) -> Result<PathBuf, Failure> {
+    Ok(std::path::absolute(path).map_err(cannot("find", path))?.components().collect())
+}
+
+fn remove_directory(path: &Path) -> Result<(), Failure> {
+    if path.exists() { std::fs::remove_dir_all(path).map_err(cannot("remove", path)) } else { Ok(()) }
+}
+
+/// Whether a directory is missing, or as empty as a new volume.
+fn is_empty(directory: &Path) -> Result<bool, Failure> {
+    if !directory.exists() {
+        return Ok(true);
+    }
+    let mut entries = std::fs::read_dir(directory).map_err(cannot("read", directory))?;
+    Ok(entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")))
+}
+
+fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> Failure + 'a {
+    move |error| Failure::io(format!("cannot {verb} {}", path.display()), &error)
+}

@@ -1,0 +1,78 @@
+//! All that the root token of a new cluster is used for.
+
+use std::{collections::BTreeSet, path::Path};
+
+use proto_client::{Client, Token, v1};
+use serde::{Deserialize, Serialize};
+use tonic::Code;
+
+use super::cannot;
+use crate::{
+    commands::policy::defaults,
+    exit::{Doing, Exit, Failure},
+    input,
+    output::time,
+    secret_file::write_private,
+};
+
+/// Not printable: the link sets the administrator's password.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Invitation {
+    pub(super) name: String,
+    pub(super) url: String,
+    pub(super) expires: String,
+}
+
+/// Tests the backup location, invites the administrators, and revokes the root token.
+///
+/// The links are written to `saved` before the revocation, and shown only after it. So an interrupted run locks nobody out, and a
+/// repeated one replaces only links that nobody has seen.
+pub(super) async fn hand_over(
+    client: &Client,
+    token_file: &Path,
+    names: &[String],
+    saved: &Path,
+) -> Result<Vec<Invitation>, Failure> {
+    if token_file.exists() {
+        let root = client.with_token(&Token::parse(input::text_of(token_file)?.as_str())?)?;
+        let lookup = root.tokens().lookup(v1::LookupTokenRequest::default()).await;
+        let is_revoked = saved.exists() && lookup.is_err_and(|error| error.code == Code::Unauthenticated);
+        if !is_revoked {
+            let invitations = set_up(&root, names).await?;
+            write_private(saved, &serde_json::to_vec(&invitations).expect("strings always serialize"))?;
+            root.tokens().revoke(v1::RevokeTokenRequest::default()).await.doing(|| "revoke the root token".to_owned())?;
+        }
+        std::fs::remove_file(token_file).map_err(cannot("remove", token_file))?;
+    }
+    serde_json::from_str(&input::text_of(saved)?)
+        .map_err(|_| Failure::new(Exit::Unexpected, "cannot show the invitations", format!("{} is damaged", saved.display())))
+}
+
+async fn set_up(root: &Client, names: &[String]) -> Result<Vec<Invitation>, Failure> {
+    root.snapshots().save_to_store(v1::SaveToStoreRequest::default()).await.map_err(|error| {
+        Failure::of_call("save the first snapshot", &error)
+            .next("correct --backup-to, or the credentials in /etc/default/holdfast, and run this command again")
+    })?;
+    defaults::create_missing(root).await?;
+    let mut invitations = Vec::new();
+    for name in names.iter().collect::<BTreeSet<_>>() {
+        invitations.push(invite(root, name).await?);
+    }
+    Ok(invitations)
+}
+
+async fn invite(root: &Client, name: &str) -> Result<Invitation, Failure> {
+    let reset = v1::CreateInvitationRequest { name: name.to_owned(), ..Default::default() };
+    let grants = v1::Grants { policies: vec![defaults::ADMINISTRATOR.to_owned()], ..Default::default() };
+    let new = v1::CreateInvitationRequest { grants: Some(grants), requires_totp: true, ..reset.clone() };
+    let created = match root.invitations().create(new).await {
+        Err(error) if error.code == Code::AlreadyExists => root.invitations().create(reset).await,
+        created => created,
+    };
+    let v1::Invitation { token, url, expires_at_ms, .. } = created.doing(|| format!("invite {name}"))?;
+    Ok(Invitation {
+        name: name.to_owned(),
+        url: if url.is_empty() { token } else { url },
+        expires: time::utc(expires_at_ms).unwrap_or_default(),
+    })
+}

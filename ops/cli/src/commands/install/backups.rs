@@ -1,0 +1,45 @@
+//! The backup directory of a node that is being installed.
+
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt, chown},
+};
+
+use super::{cannot, is_empty, machine::Machine, node_directory::NodeDirectory};
+use crate::{exit::Failure, settings::Session};
+
+/// Any voter may come to write the backups, so a directory of its own would split them.
+pub(super) fn check_shared(node: &NodeDirectory) -> Result<(), Failure> {
+    match &node.backup_directory {
+        Some(directory) if is_empty(directory)? => Err(Failure::usage(
+            format!("cannot install node {}", node.member.node_id),
+            format!("{} does not contain the cluster's backups", directory.display()),
+            "mount the directory that all nodes share there, and run this command again with the same ticket",
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Gives an empty directory to the service's user. One with files keeps its owner, which other nodes or programs may need.
+pub(super) fn prepare(machine: &Machine, node: &NodeDirectory, session: &Session) -> Result<(), Failure> {
+    let Some(directory) = &node.backup_directory else { return Ok(()) };
+    let ((user, group), shown) = (machine.owner, directory.display());
+    fs::create_dir_all(directory).map_err(cannot("create", directory))?;
+    let found = directory.metadata().map_err(cannot("read", directory))?;
+    if found.uid() != user && found.mode() & 0o022 == 0 {
+        if !is_empty(directory)? {
+            return Err(Failure::usage(
+                format!("the node could not write backups to {shown}"),
+                format!("it belongs to user {}, and the service runs as user {user}", found.uid()),
+                "give the user holdfast the same id on all nodes, and make it the owner of the backups; then run this command again",
+            ));
+        }
+        chown(directory, Some(user), Some(group)).map_err(cannot("change the owner of", directory))?;
+    }
+    if machine.data.ancestors().find_map(|path| path.metadata().ok()).is_some_and(|data| data.dev() == found.dev()) {
+        session
+            .out
+            .warn(&format!("{shown} is on the same disk as the data: move the backups to storage that outlives this machine"));
+    }
+    Ok(())
+}

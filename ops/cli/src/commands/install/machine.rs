@@ -1,0 +1,184 @@
+//! The package's directories and service.
+//!
+//! `/etc/holdfast/installing` exists while an installation is unfinished, and names its source. `holdfast.toml` is written last, because
+//! the service cannot start without it: before that the data may be copied again, and afterwards never.
+
+use std::{
+    fs::{self, DirBuilder, File},
+    io::{self, Write},
+    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, fchown},
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use super::{absolute, backups, cannot, is_empty, node_directory::NodeDirectory, remove_directory};
+use crate::{
+    exit::{Exit, Failure},
+    node_files::{SEAL, SETTINGS},
+    secret_file::write_private,
+    settings::Session,
+};
+
+const PROGRESS: &str = "installing";
+const DROP_IN: &str = "/etc/systemd/system/holdfast.service.d/backup.conf";
+
+pub(super) struct Machine {
+    settings: PathBuf,
+    pub(super) data: PathBuf,
+    pub(super) default_backups: PathBuf,
+    /// The user and the group of the service, which own the settings directory.
+    pub(super) owner: (u32, u32),
+    start_command: Option<String>,
+    _lock: File,
+}
+
+impl Machine {
+    pub(super) fn lock(root: Option<&Path>, start_command: Option<String>) -> Result<Machine, Failure> {
+        let top = absolute(root.unwrap_or(Path::new("/")))?;
+        let settings = top.join("etc/holdfast");
+        if root.is_some() {
+            DirBuilder::new().recursive(true).mode(0o700).create(&settings).map_err(cannot("create", &settings))?;
+        }
+        let lock = File::open(&settings).map_err(cannot("open", &settings));
+        let lock = lock.map_err(|failure| failure.next("install the package first, and run this command as root"))?;
+        if lock.try_lock().is_err() {
+            return Err(Failure::new(Exit::Conflict, "nothing was installed", "another `holdfast install` is running"));
+        }
+        if start_command.is_none() && !Path::new("/run/systemd/system").exists() {
+            return Err(Failure::usage("nothing was installed", "systemd is not running", "give --start-command"));
+        }
+        let owner = lock.metadata().map(|found| (found.uid(), found.gid())).map_err(cannot("read", &settings))?;
+        let (data, default_backups) = (top.join("var/lib/holdfast"), top.join("var/backups/holdfast"));
+        Ok(Machine { settings, data, default_backups, owner, start_command, _lock: lock })
+    }
+
+    /// Whether an installation from `source` is unfinished. Otherwise the machine must have no part of a node.
+    pub(super) fn resumes(&self, source: &str) -> Result<bool, Failure> {
+        let unfinished = fs::read_to_string(self.progress("source")).ok();
+        if unfinished.as_deref() == Some(source) {
+            return Ok(true);
+        }
+        let files = [SETTINGS, SEAL, "seal.key", "tls/peer.key"].map(|name| self.settings.join(name));
+        let why = match files.iter().find(|path| path.symlink_metadata().is_ok()) {
+            Some(path) => format!("{} exists", path.display()),
+            None if is_empty(&self.data)? => return Ok(false),
+            None => format!("{} is not empty", self.data.display()),
+        };
+        let resume =
+            unfinished.map(|source| format!("finish the installation that began with {source}; or, ")).unwrap_or_default();
+        let (settings, data) = (self.settings.display(), self.data.display());
+        let next = format!("{resume}to replace that node, stop it and move the contents of {settings} and {data} aside");
+        Err(Failure::new(Exit::Conflict, "this machine has a node already, and nothing was changed", why).next(next))
+    }
+
+    pub(super) fn begin(&self, source: &str) -> Result<(), Failure> {
+        self.finish()?;
+        write_private(&self.progress("source"), source.as_bytes())
+    }
+
+    /// A file that is kept until the installation has finished.
+    pub(super) fn progress(&self, name: &str) -> PathBuf {
+        self.settings.join(PROGRESS).join(name)
+    }
+
+    pub(super) fn finish(&self) -> Result<(), Failure> {
+        remove_directory(&self.settings.join(PROGRESS))
+    }
+
+    pub(super) fn has_node(&self) -> bool {
+        self.settings.join(SETTINGS).exists()
+    }
+
+    /// Puts the node's files in place, unless an earlier run has, and starts it.
+    pub(super) fn install(&self, node: &NodeDirectory, session: &Session) -> Result<(), Failure> {
+        let is_new = !self.has_node();
+        if is_new {
+            node.check()?;
+        }
+        backups::prepare(self, node, session)?;
+        if is_new {
+            // A restore writes its root token beside the settings by default.
+            self.copy(&node.path, &self.settings, &["data", SETTINGS, "root-token"])
+                .map_err(cannot("write to", &self.settings))?;
+            self.copy(&node.data(), &self.data, &[]).map_err(cannot("write to", &self.data))?;
+            self.write_settings(node)?;
+        }
+        // A node that has lost its data must never start again from this copy.
+        remove_directory(&node.data())?;
+        self.start(node)
+    }
+
+    /// Replaces the settings and the certificates of an unfinished installation.
+    pub(super) fn reconfigure(&self, node: &NodeDirectory) -> Result<(), Failure> {
+        let tls = self.settings.join("tls");
+        self.copy(&node.path.join("tls"), &tls, &[]).map_err(cannot("write to", &tls))?;
+        self.write_settings(node)
+    }
+
+    fn write_settings(&self, node: &NodeDirectory) -> Result<(), Failure> {
+        let path = self.settings.join(SETTINGS);
+        let written = self.write(&path, node.settings_with_data(&self.data).as_bytes());
+        written.and_then(|()| File::open(&self.settings)?.sync_all()).map_err(cannot("write", &path))
+    }
+
+    fn copy(&self, from: &Path, to: &Path, except: &[&str]) -> io::Result<()> {
+        fs::create_dir_all(to)?;
+        let directory = File::open(to)?;
+        directory.set_permissions(fs::Permissions::from_mode(0o700))?;
+        fchown(&directory, Some(self.owner.0), Some(self.owner.1))?;
+        for entry in fs::read_dir(from)? {
+            let name = entry?.file_name();
+            if except.iter().any(|skipped| name == *skipped) {
+                continue;
+            }
+            let (from, to) = (from.join(&name), to.join(&name));
+            if from.is_dir() {
+                self.copy(&from, &to, &[])?;
+            } else {
+                self.write(&to, File::open(from)?)?;
+            }
+        }
+        directory.sync_all()
+    }
+
+    /// Writes a private file of the service's user, atomically. The next run removes what an interrupted one left.
+    fn write(&self, path: &Path, mut contents: impl io::Read) -> io::Result<()> {
+        let partial = path.with_file_name(".installing");
+        let _ = fs::remove_file(&partial);
+        let mut file = File::create_new(&partial)?;
+        file.set_permissions(fs::Permissions::from_mode(0o600))?;
+        fchown(&file, Some(self.owner.0), Some(self.owner.1))?;
+        io::copy(&mut contents, &mut file)?;
+        file.sync_all()?;
+        fs::rename(partial, path)
+    }
+
+    /// A restart, so that a second run picks up corrected settings and credentials.
+    fn start(&self, node: &NodeDirectory) -> Result<(), Failure> {
+        if let Some(script) = &self.start_command {
+            return run_script(script, "see the node's log");
+        }
+        if let Some(directory) = node.backup_directory.as_ref().filter(|directory| !directory.starts_with(&self.default_backups))
+        {
+            allow_writes(directory).map_err(cannot("write", Path::new(DROP_IN)))?;
+        }
+        let script = "systemctl daemon-reload && systemctl enable --quiet holdfast && systemctl restart holdfast";
+        run_script(script, "see `journalctl -u holdfast`")
+    }
+}
+
+/// The service's sandbox makes every other directory read-only.
+fn allow_writes(directory: &Path) -> io::Result<()> {
+    Path::new(DROP_IN).parent().map_or(Ok(()), fs::create_dir_all)?;
+    let escaped = directory.display().to_string().replace('%', "%%").replace('\\', "\\\\").replace('"', "\\\"");
+    writeln!(File::create(DROP_IN)?, "[Service]\nReadWritePaths=\"-{escaped}\"")
+}
+
+fn run_script(script: &str, advice: &str) -> Result<(), Failure> {
+    let status = Command::new("sh").args(["-c", script]).stdin(Stdio::null()).stdout(io::stderr()).status();
+    if status.map_err(cannot("run", Path::new("sh")))?.success() {
+        return Ok(());
+    }
+    let failure = Failure::new(Exit::Unavailable, "the node is installed, but did not start", format!("`{script}` failed"));
+    Err(failure.next(format!("{advice}, fix the cause, and run this command again")))
+}

@@ -1,0 +1,104 @@
+//! The directory from which a node is installed.
+
+use std::{
+    fs::{File, TryLockError},
+    ops::Range,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use proto_client::v1;
+use serde::Deserialize;
+
+use super::cannot;
+use crate::{
+    commands::cluster::invite,
+    exit::{Exit, Failure},
+    input,
+    node_files::SETTINGS,
+    server,
+};
+
+pub(super) struct NodeDirectory {
+    pub(super) path: PathBuf,
+    /// The node's id and addresses.
+    pub(super) member: v1::AddLearnerRequest,
+    /// `backup.to`, unless that is an object store.
+    pub(super) backup_directory: Option<PathBuf>,
+    settings: String,
+    /// Where the value of `node.data` is in `settings`.
+    data_span: Range<usize>,
+}
+
+#[derive(Deserialize)]
+struct Settings {
+    node: Node,
+    backup: Option<Backup>,
+}
+
+#[derive(Deserialize)]
+struct Node {
+    data: toml::Spanned<String>,
+}
+
+#[derive(Deserialize)]
+struct Backup {
+    to: Option<String>,
+}
+
+impl NodeDirectory {
+    pub(super) fn read(path: &Path) -> Result<NodeDirectory, Failure> {
+        let unusable = |why: String| Failure::new(Exit::Usage, format!("cannot install the node in {}", path.display()), why);
+        let settings = input::text_of(&path.join(SETTINGS))?.to_string();
+        let member = invite::guest(settings.as_bytes()).map_err(unusable)?;
+        let parsed: Settings = toml::from_str(&settings).map_err(|error| unusable(format!("{SETTINGS}: {}", error.message())))?;
+        let location = parsed.backup.and_then(|backup| backup.to).unwrap_or_default();
+        let location = location.strip_prefix("file://").unwrap_or(&location);
+        let backup_directory = (!location.is_empty() && !location.contains("://")).then(|| PathBuf::from(location));
+        if backup_directory.as_ref().is_some_and(|directory| directory.is_relative()) {
+            return Err(unusable(format!("backup.to must be an absolute path or a URL, not {location:?}")));
+        }
+        Ok(NodeDirectory { path: path.to_owned(), member, backup_directory, data_span: parsed.node.data.span(), settings })
+    }
+
+    pub(super) fn data(&self) -> PathBuf {
+        self.path.join("data")
+    }
+
+    pub(super) fn has_key_file(&self) -> bool {
+        self.path.join("seal.key").exists()
+    }
+
+    /// The settings with another data directory, and everything else as it was written.
+    pub(super) fn settings_with_data(&self, data: &Path) -> String {
+        let mut settings = self.settings.clone();
+        settings.replace_range(self.data_span.clone(), &toml::Value::String(data.display().to_string()).to_string());
+        settings
+    }
+
+    /// Fails if the node could not start on this machine.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        let (id, data) = (self.member.node_id, self.data());
+        let refused = |exit: Exit, why: String| Failure::new(exit, format!("cannot install node {id} on this machine"), why);
+        if !data.is_dir() {
+            let why = format!("{} is missing, so the node was installed before", data.display());
+            return Err(refused(Exit::Conflict, why).next("a node that lost its data needs a new id: `holdfast cluster invite`"));
+        }
+        if File::open(data.join("lock")).is_ok_and(|lock| matches!(lock.try_lock(), Err(TryLockError::WouldBlock))) {
+            return Err(refused(Exit::Conflict, format!("a running node is using {}", data.display())).next("stop it first"));
+        }
+        // A node without keys has no identity yet, which the full check reports as lost data.
+        let check = if self.has_key_file() { ["check", "--offline"] } else { ["server", "--check"] };
+        let program = server::program(None)?;
+        let mut command = Command::new(&program);
+        command.args(check).arg("--config").arg(self.path.join(SETTINGS)).arg("--set=node.data=data");
+        let output = command.output().map_err(cannot("run", &program))?;
+        let findings = String::from_utf8_lossy(&output.stdout).into_owned();
+        let wrong = findings.lines().filter_map(|line| line.strip_prefix("WRONG"));
+        let wrong: Vec<String> = wrong.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+        if wrong.is_empty() {
+            return server::outcome(&command, output, Exit::Usage).map(drop);
+        }
+        Err(refused(Exit::Usage, wrong.join("; ")).next("correct that, and run this command again"))
+    }
+}
