@@ -33,6 +33,7 @@ EVERYTHING = {
     ],
     "affinity": {"podAntiAffinity": {}},
     "commonLabels": {"team": "a"},
+    "tls": {"publicSecretName": "edge"},
     "podLabels": {"tier": "b"},
     "drill": {"schedule": "30 4 * * 0"},
     "readNodes": {"enabled": True},
@@ -77,9 +78,10 @@ class Chart(unittest.TestCase):
     def run_job(self):
         return LocalPod.finish(*self.start_job())
 
-    def start_nodes(self, count=3):
+    def start_nodes(self, count=3, labels=None):
         for at in range(count):
             pod = self.pod(f"holdfast-{at}")
+            pod.labels = labels[at] if labels else {}
             pod.initialize()
             self.running.append(pod.start())
 
@@ -137,6 +139,49 @@ class Chart(unittest.TestCase):
         self.assertIn("nothing to do", self.run_job())
         with self.assertRaisesRegex(RuntimeError, "violates PodSecurity"):
             self.install({"securityContext": {"runAsUser": 0}})
+
+    def anti_affinity(self):
+        rules = self.templates["StatefulSet"]["spec"]["affinity"]["podAntiAffinity"]
+        return {name.split("During")[0]: len(terms) for name, terms in rules.items()}
+
+    def test_a_new_release_keeps_its_nodes_apart_through_upgrades(self):
+        self.install({})
+        self.assertEqual(self.anti_affinity(), {"required": 1})
+        own = {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}
+        self.install({"affinity": {"podAntiAffinity": own}})
+        self.assertEqual(self.anti_affinity(), {"required": 2})
+        with self.assertRaisesRegex(RuntimeError, "one entry for each node"):
+            self.install({"zones": ["a"]})
+
+    def test_a_release_of_0_3_0_upgrades_and_gets_real_zones(self):
+        self.sh(f"""git -C {REPOSITORY} archive c2d100c9 ops/deploy | tar x
+            helm install holdfast ops/deploy/kubernetes/holdfast
+            helm upgrade holdfast {CHART} --reuse-values""")
+        self.install({"settings": TIMEOUTS})
+        self.assertEqual(self.anti_affinity(), {"preferred": 1})
+        self.flags = [flag.replace("zone=z", "zone=") for flag in self.flags]
+        self.bootstrap()
+        self.await_zones("is unknown")
+        self.stop()
+        self.start_nodes(labels=[self.labels_on_a_machine_in(zone) for zone in ("east", "east", "west")])
+        self.await_zones("zone east holds 2 of 3 votes")
+        self.stop()
+        self.install({"zones": ["a", "b", "c"], "antiAffinity": "required"})
+        self.assertEqual(self.anti_affinity(), {"required": 1})
+        self.start_nodes()
+        self.await_zones("spread over zones")
+
+    def await_zones(self, text):
+        until(text, lambda: text in self.sh("holdfast cluster health -o json || true"), pause=0.5)
+
+    def labels_on_a_machine_in(self, zone):
+        """The labels that the API server gives a pod there."""
+        node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": zone, "labels": {"topology.kubernetes.io/zone": zone}}}
+        self.sh("kubectl apply -f -", json.dumps(node))
+        spec = {**self.templates["Job"]["spec"], "nodeName": zone}
+        pod = json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "pod"}, "spec": spec})
+        create = "kubectl create --dry-run=server -o json -f -"
+        return until("the pod has labels", lambda: json.loads(self.sh(create, pod))["metadata"].get("labels"))
 
     def test_a_kms_seal_and_a_foreign_certificate_need_no_person(self):
         bao = self.enterContext(OpenBao())

@@ -18,6 +18,7 @@ class LocalPod:
     def __init__(self, api: ApiServer, namespace: str, name: str, spec: dict[str, Any]) -> None:
         self.api, self.name, self.spec, self.home = api, name, spec, api.home / namespace / name
         self.log = self.home / "log"
+        self.labels: dict[str, str] = {}
         (self.home / "data").mkdir(parents=True, exist_ok=True)
         objects = api.get("secrets,configmaps")
         for volume in spec["volumes"]:
@@ -51,7 +52,7 @@ class LocalPod:
             return text.replace("$(POD_NAME)", self.name)
 
         environment = {
-            **{one["name"]: self.name if "valueFrom" in one else local(one.get("value", "")) for one in container["env"]},
+            **{one["name"]: self._field(one) if "valueFrom" in one else local(one.get("value", "")) for one in container["env"]},
             "PATH": f"{BIN}:{os.environ['PATH']}",
             "KUBERNETES_SERVICE_HOST": "127.0.0.1",
             "KUBERNETES_SERVICE_PORT": str(self.api.port),
@@ -64,6 +65,11 @@ class LocalPod:
             return subprocess.Popen(
                 [*TIED, *map(local, command)], env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
             )
+
+    def _field(self, variable: dict[str, Any]) -> str:
+        """The downward API: a label, which may be missing, or the pod's name."""
+        label = re.fullmatch(r"metadata\.labels\['(.+)'\]", variable["valueFrom"]["fieldRef"]["fieldPath"])
+        return self.labels.get(label[1], "") if label else self.name
 
     @staticmethod
     def _project(folder: Path, reference: dict[str, Any], objects: dict[str, Any]) -> None:

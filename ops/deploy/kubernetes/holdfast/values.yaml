@@ -19,6 +19,8 @@ maintenance: false
 tls:
   # A Secret with tls.crt, tls.key and ca.crt for the client port, such as one of cert-manager.
   secretName: ""
+  # A Secret with tls.crt and tls.key, presented only to clients that connect by one of its names.
+  publicSecretName: ""
 
 image:
   repository: holdfast
@@ -67,6 +69,13 @@ readNodes:
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 4Gi }
+
+# required: each node needs a machine of its own. preferred: nodes may share one, and then fail together.
+# When left out, it is required in a new release, and an upgrade does not add the requirement.
+antiAffinity: ""
+
+# The zones of the pods 0, 1, 2 …, where Kubernetes does not tell them (before 1.35). They are reported, and do not place the pods.
+zones: []
 
 # What to do where the zones of the machines have no room for an even spread: ScheduleAnyway, or DoNotSchedule.
 unevenZones: ScheduleAnyway

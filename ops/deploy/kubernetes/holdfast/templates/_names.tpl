@@ -59,6 +59,10 @@ matchLabels: {{- include "holdfast.selector" . | nindent 2 }}
 - { name: HOLDFAST_TLS_CLIENT_CERTIFICATE, value: /tls/tls.crt }
 - { name: HOLDFAST_TLS_CLIENT_KEY, value: /tls/tls.key }
 {{- end }}
+{{- if (.Values.tls).publicSecretName }}
+- { name: HOLDFAST_TLS_PUBLIC_CERTIFICATE, value: /public-tls/tls.crt }
+- { name: HOLDFAST_TLS_PUBLIC_CERTIFICATE_KEY, value: /public-tls/tls.key }
+{{- end }}
 {{- range $key, $value := include "holdfast.settings" . | fromJson }}
 {{- /* By itself a number of ten digits becomes 7.776e+09. */}}
 {{- $text := ternary (int64 $value) $value (kindIs "float64" $value) | toString }}

@@ -6,7 +6,7 @@
 {{- $first := list }}
 {{- range $at := until (int .Values.nodes) }}
 {{- $host := printf "%s-%d.%s-nodes.%s.svc" $release $at $release $.Release.Namespace }}
-{{- $nodes = append $nodes (printf "id=%d,zone=%d,client=%s:7100,peer=%s:7200" (add1 $at) (add1 $at) $host $host) }}
+{{- $nodes = append $nodes (printf "id=%d,client=%s:7100,peer=%s:7200" (add1 $at) $host $host) }}
 {{- $first = append $first (printf "%s-%d-first" $release $at) }}
 {{- end }}
 {{- $service := printf "%s.%s" $release .Release.Namespace }}

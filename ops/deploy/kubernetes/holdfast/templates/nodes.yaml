@@ -1,8 +1,10 @@
+{{- if and .Values.zones (ne (len .Values.zones) (int .Values.nodes)) }}{{ fail "zones needs one entry for each node" }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
+  annotations: { holdfast/anti-affinity: {{ include "holdfast.antiAffinity" . }} }
 spec:
   serviceName: {{ .Release.Name }}-nodes
   replicas: {{ .Values.nodes }}
@@ -22,9 +24,7 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
-      {{- with .Values.affinity }}
-      affinity: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      affinity: {{- include "holdfast.affinity" . | nindent 8 }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -70,11 +70,27 @@ spec:
           {{- if .Values.maintenance }}
           command: [sh, -c, "trap exit TERM; sleep infinity & wait"]
           {{- else }}
+          # The zone is the first of: the setting, the value `zones`, the machine's, the kit's. A number in the kit is only that of the pod.
+          command:
+            - sh
+            - -ec
+            - |
+              listed=$(echo "$ZONES," | cut -d , -f $((${POD_NAME##*-} + 1)))
+              export HOLDFAST_NODE_ZONE="${HOLDFAST_NODE_ZONE:-${listed:-$MACHINE_ZONE}}"
+              if [ -z "$HOLDFAST_NODE_ZONE" ] && grep -q '^zone = "[0-9]*"' "/etc/holdfast/$POD_NAME/holdfast.toml"; then
+                  HOLDFAST_NODE_ZONE=unknown
+              fi
+              exec holdfastd "$@"
+            - holdfastd
           args: [server, --config, /etc/holdfast/$(POD_NAME)/holdfast.toml]
           {{- end }}
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # Kubernetes 1.35 and later copy this label from the machine.
+            - name: MACHINE_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+            - { name: ZONES, value: {{ .Values.zones | default list | join "," | quote }} }
             {{- include "holdfast.variables" . | nindent 12 }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           {{- with .Values.variablesFrom }}
@@ -109,9 +125,16 @@ spec:
             {{- if (.Values.tls).secretName }}
             - { name: tls, mountPath: /tls, readOnly: true }
             {{- end }}
+            {{- if (.Values.tls).publicSecretName }}
+            - { name: public-tls, mountPath: /public-tls, readOnly: true }
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
         {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
+        {{- with (.Values.tls).publicSecretName }}
+        - name: public-tls
+          secret: { secretName: {{ . }}, defaultMode: 0440 }
+        {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
         {{- with (.Values.tls).secretName }}
         - name: tls

@@ -43,6 +43,9 @@ spec:
             {{- if (.Values.tls).secretName }}
             - { name: tls, mountPath: /tls, readOnly: true }
             {{- end }}
+            {{- if (.Values.tls).publicSecretName }}
+            - { name: public-tls, mountPath: /public-tls, readOnly: true }
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       containers:
         - name: holdfast
@@ -75,6 +78,10 @@ spec:
           volumeMounts: *mounts
         {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
+        {{- with (.Values.tls).publicSecretName }}
+        - name: public-tls
+          secret: { secretName: {{ . }}, defaultMode: 0440 }
+        {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
         {{- with (.Values.tls).secretName }}
         - name: tls

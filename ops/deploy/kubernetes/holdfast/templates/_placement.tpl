@@ -1,0 +1,20 @@
+{{/* required or preferred. A release that runs without the requirement keeps doing so, because its volumes may share a machine. */}}
+{{- define "holdfast.antiAffinity" -}}
+{{- $kept := "required" }}
+{{- if .Release.IsUpgrade }}
+{{- $kept = lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" "holdfast/anti-affinity" "preferred" }}
+{{- end }}
+{{- .Values.antiAffinity | default $kept }}
+{{- end }}
+
+{{/* The value `affinity`, with one more term that keeps the voters apart. */}}
+{{- define "holdfast.affinity" -}}
+{{- $mode := include "holdfast.antiAffinity" . }}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "holdfast.selector" . | fromYaml)) }}
+{{- if eq $mode "preferred" }}{{ $term = dict "weight" 100 "podAffinityTerm" $term }}{{ end }}
+{{- $affinity := deepCopy (.Values.affinity | default dict) }}
+{{- $rules := $affinity.podAntiAffinity | default dict }}
+{{- $key := printf "%sDuringSchedulingIgnoredDuringExecution" $mode }}
+{{- $_ := set $rules $key (append (get $rules $key | default list) $term) }}
+{{- set $affinity "podAntiAffinity" $rules | toYaml }}
+{{- end }}
