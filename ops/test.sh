@@ -74,6 +74,7 @@ phase_drills() {
     HOLDFAST_TEST_ROUNDS=2 logged python3 -B -m unittest discover -s cluster-tests/recovery -k RandomHistory -k test_owner
     cluster-tests/drills/chaos-smoke.sh 20s regions
     HOLDFAST_VISITS=131 logged cluster-tests/journeys/run.sh -k ten_years
+    HOLDFAST_INSTALL_KILLS=3 logged cluster-tests/journeys/run.sh -k killed_again
 }
 phase_stores() { logged cluster-tests/drills/stores.sh; }
 phase_policies() { cluster-tests/drills/vault-policies.sh 10000 1; }

@@ -83,26 +83,19 @@ hears() { desk "$2 2>&1 || true" | grep "$1" > /dev/null; }
 service_says() { on "$1" journalctl -u holdfast --no-pager -o cat --since "@$began" | grep "$2" > /dev/null; }
 well() { until_so "all nodes are well" desk 'holdfast cluster health'; }
 lose() { on "$1" bash -c 'systemctl stop holdfast; rm -rf /var/lib/holdfast/* /etc/holdfast/*'; }
-# Starts a new node on a machine without one: machine, zone. `added` is its number from then on.
+# Starts a new node on a machine without one: machine, zone, a flag of `invite`. `added` is its number from then on.
 new_node() {
     local place=${address[$1]}
     added=$(($(desk 'ls -d kit/node*' | grep -o '[0-9]*$' | sort -n | tail -n 1) + 1))
-    desk "holdfastd kit --out kit --add --node id=$added,zone=$2,client=$place:7100,peer=$place:7200
-holdfast cluster invite kit/node$added --out node$added.ticket
-scp -p node$added.ticket root@$place:"
-    on "$1" bash -ec "cd /root
-holdfast cluster join --ticket @node$added.ticket --out node$added
-mv node$added node
-sed -i 's|^data = .*|data = \"/var/lib/holdfast\"|' node/holdfast.toml"
-    page=ops/docs/operate/install.md
-    walk on "$1" "Start each node"
+    desk "holdfast cluster invite kit --host $place --zone $2 --out node$added.ticket ${3:-}
+ssh root@$place holdfast install --ticket - < node$added.ticket"
 }
 # Puts a new node in the place of the one on a machine: machine, zone.
 replace_node() {
     local old
     old=$(on "$1" sed -n 's/^id = //p' /etc/holdfast/holdfast.toml)
     lose "$1"
-    new_node "$1" "$2"
+    new_node "$1" "$2" --learner
     until_so "node $added takes the place of node $old" desk "holdfast cluster replace $old --by $added"
     until_so "node $added votes" hears "^$added  *\(voter\|leader\)" 'holdfast cluster status'
     well
@@ -290,9 +283,7 @@ when_a_majority_is_lost() {
 holdfast operator recover --server-config /etc/holdfast/holdfast.toml --i-accept-loss
 systemctl start holdfast'
     new_node node2 b
-    until_so "node $added votes" desk "holdfast cluster promote $added"
     new_node node3 c
-    until_so "node $added votes" desk "holdfast cluster promote $added"
     well
 }
 when_all_nodes_are_lost() {
@@ -304,12 +295,14 @@ cp kit/node1/seal.json kit/node1/seal.key seal/'
     page=ops/docs/operate/region-loss.md
     walk on desk "Restore a lost cluster"
     page=ops/docs/operate/install.md
-    for machine in "${nodes[@]}"; do walk on "$machine" "Start each node"; done
+    for machine in "${nodes[@]}"; do walk on "$machine" "Install from a kit"; done
     settings=new/client.toml
     well
     [ "$(desk 'holdfast get app/key -e production -o raw')" = kept ] || fail "a secret did not come back"
 }
 
+# The installation has left no root token. This one lasts for an hour.
+desk 'holdfast operator root --out kit/root-token < kit/node1/seal.key'
 incident 1 "a node has ended" when_a_node_has_ended
 incident 3 "two of three nodes are down" when_two_of_three_are_down
 incident 20 "a file was copied as root" when_a_file_belongs_to_root

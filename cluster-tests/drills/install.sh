@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Walks ops/docs/operate/install.md: takes its commands as they stand there to four bare Debian 12 machines (containers with a systemd and a
-# network of their own), and shows that the cluster answers, saves snapshots, sends mail, and is read by Prometheus. Exits non-zero where
+# network of their own), and shows that one server grows to three, saves snapshots, sends mail, and is read by Prometheus. Exits non-zero where
 # anything is otherwise, ten minutes after the bare system is there at the latest. Needs root; nothing stays behind. The operator's
 # machine gets the tarball, where that lies beside the package.
 #
@@ -48,8 +48,6 @@ done
 page=ops/docs/operate/install.md
 declare -A address=([desk]=10.0.0.9 [node1]=10.0.0.1 [node2]=10.0.0.2 [node3]=10.0.0.3)
 machines=(desk node1 node2 node3)
-# What the desk has exported so far.
-kept=
 
 # Waits until a command succeeds; what is waited for comes first.
 until_so() {
@@ -81,9 +79,8 @@ walk() { # way, machine, heading
     [ -n "$commands" ] || fail "$page has no commands below \"$3\""
     say "$2: $3"
     printf '%s\n' "$commands"
-    "$1" "$2" bash -ec "cd /root; $kept
+    "$1" "$2" bash -ec "cd /root
 $commands" < <(yes)
-    [ "$2" != desk ] || kept+=$(grep '^export ' <<< "$commands" || true)$'\n'
 }
 
 make_base() {
@@ -132,7 +129,7 @@ start() {
     install -D -m 600 "$home/key.pub" "$root/root/.ssh/authorized_keys"
     install -m 600 "$home/key" "$root/root/.ssh/id_ed25519"
     echo 'StrictHostKeyChecking accept-new' > "$root/root/.ssh/config"
-    printf '127.0.0.1 localhost %s\n%s mail.example.com\n' "$machine" "${address[desk]}" > "$root/etc/hosts"
+    printf '127.0.0.1 localhost %s\n%s mail.example.com\n10.0.0.1 holdfast.example.org\n' "$machine" "${address[desk]}" > "$root/etc/hosts"
     install -D -m 644 "$home/mail-authority.pem" "$root/usr/local/share/ca-certificates/mail.crt"
     cp "$package" "$root/root/"
     [ -z "$tarball" ] || cp "$tarball" "$root/root/"
@@ -227,9 +224,17 @@ for machine in "${machines[@]}"; do
 done
 say "node1: what the service may do"
 on node1 systemd-analyze security --no-pager --offline=true --threshold=15 /usr/lib/systemd/system/holdfast.service | tail -n 1
-walk on desk "Create the kit"
-for machine in node1 node2 node3; do walk on "$machine" "Start each node"; done
-all_pass() { on desk bash -c "cd /root; HOLDFAST_CONFIG=kit/client.toml holdfast cluster health"; }
+walk on node1 "Install the first server" | tee "$home/installed"
+! on node1 test -e /root/kit/root-token || fail "the root token was left behind"
+walk on desk "Keep the kit"
+say "desk: Log in"
+page=ops/docs/operate/one-server.md block "Log in" sh > "$home/desk/root/log-in.sh"
+grep '^https://' "$home/installed" | PYTHONPATH=cluster-tests python3 -B -m testkit accept \
+    "$(declare -p home; declare -f inside); inside --net desk bash -ec 'cd /root; . log-in.sh'"
+page=ops/docs/operate/one-server.md walk on desk "Test the backup and keep the kit"
+walk on desk "Add two nodes"
+[ "$(on desk holdfast cluster status | grep -cE '^[123] +(voter|leader)')" = 3 ] || fail "not all three nodes vote"
+all_pass() { on desk holdfast cluster health; }
 until_so "all nodes are well" all_pass
 walk on desk "Check cluster health"
 for machine in node1 node2 node3; do
@@ -237,7 +242,6 @@ for machine in node1 node2 node3; do
     on "$machine" systemctl reload holdfast
     on "$machine" holdfastd check
 done
-walk on desk "Save a snapshot"
 walk on desk "Send alerts by email"
 until_so "the mail arrives" grep -q '^Subject: .*' "$home/mails"
 grep -E '^(Subject|From|To):' "$home/mails"

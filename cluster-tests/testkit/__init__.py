@@ -7,6 +7,7 @@ from .cluster import Cluster, node_flags
 from .company import Company, Person
 from .fake_clock import FakeClock
 from .guide import Guide
+from .machine import Machine, accept_invitation
 from .openbao import OpenBao
 from .postgres import Postgres
 from .processes import BIN, REPOSITORY, TIED, TOOLS, free_ports, until
@@ -26,11 +27,13 @@ __all__ = [
     "FakeWitness",
     "Guide",
     "LiteWitness",
+    "Machine",
     "OpenBao",
     "Person",
     "Postgres",
     "Regions",
     "Terminal",
+    "accept_invitation",
     "free_ports",
     "node_flags",
     "totp_code",

@@ -9,6 +9,7 @@ openbao PORT [FLAG...]        the same, with the root token `root`
 openbao-path                  prints the path of that program
 guide PAGE [HEADING...]       prints a script with the commands of that page of the manual, or of these sections
 blocks PAGE HEADING LANGUAGE  prints the code blocks of that section
+accept SCRIPT                 runs a script that accepts the invitation on standard input and logs in
 company [--help]              starts a company, describes it, prints "ready", and serves until SIGTERM
 """
 
@@ -17,7 +18,7 @@ import signal
 import sys
 from pathlib import Path
 
-from . import Cluster, Guide, OpenBao, Postgres, free_ports
+from . import Cluster, Guide, OpenBao, Postgres, accept_invitation, free_ports
 from .company.serve import serve
 
 match sys.argv[1:]:
@@ -45,6 +46,8 @@ match sys.argv[1:]:
         print(Guide(page).script(*headings), end="")
     case ["blocks", page, heading, language]:
         print(*Guide(page).blocks(heading, language), sep="", end="")
+    case ["accept", script]:
+        accept_invitation(script, input(), Path.cwd(), os.environ)
     case ["company", *arguments]:
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda _number, _frame: sys.exit())

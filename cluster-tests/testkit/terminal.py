@@ -6,7 +6,7 @@ import select
 import signal
 import subprocess
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 TIMEOUT_SECONDS = 60
@@ -42,6 +42,11 @@ class Terminal:
         while (at := self.screen.find(text, self._seen)) < 0:
             assert self._read(deadline), f"{text!r} did not appear:\n{self.screen}"
         self._seen = at + len(text)
+
+    def screens(self) -> Iterator[str]:
+        """All that was shown, after each output until the end."""
+        while self._read(time.monotonic() + TIMEOUT_SECONDS):
+            yield self.screen
 
     def type(self, keys: str) -> None:
         os.write(self._master, keys.encode())
