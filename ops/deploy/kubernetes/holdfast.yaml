@@ -54,6 +54,7 @@ metadata:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/instance: holdfast
     app.kubernetes.io/version: "0.3.0"
+  annotations: { holdfast/anti-affinity: required }
 spec:
   serviceName: holdfast-nodes
   replicas: 3
@@ -83,6 +84,14 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       terminationGracePeriodSeconds: 60
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/instance: holdfast
+                app.kubernetes.io/name: holdfast
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -142,10 +151,26 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
+          # The zone is the first of: the setting, the value `zones`, the machine's, the kit's. A number in the kit is only that of the pod.
+          command:
+            - sh
+            - -ec
+            - |
+              listed=$(echo "$ZONES," | cut -d , -f $((${POD_NAME##*-} + 1)))
+              export HOLDFAST_NODE_ZONE="${HOLDFAST_NODE_ZONE:-${listed:-$MACHINE_ZONE}}"
+              if [ -z "$HOLDFAST_NODE_ZONE" ] && grep -q '^zone = "[0-9]*"' "/etc/holdfast/$POD_NAME/holdfast.toml"; then
+                  HOLDFAST_NODE_ZONE=unknown
+              fi
+              exec holdfastd "$@"
+            - holdfastd
           args: [server, --config, /etc/holdfast/$(POD_NAME)/holdfast.toml]
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # Kubernetes 1.35 and later copy this label from the machine.
+            - name: MACHINE_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+            - { name: ZONES, value: "" }
             - { name: HOLDFAST_NODE_DATA, value: /var/lib/holdfast/data }
             # Changing the seal or the root key writes this file anew.
             - { name: HOLDFAST_SEAL_FILE, value: /var/lib/holdfast/seal.json }
