@@ -42,7 +42,7 @@ class ApiServer(Server):
 
     def command(self) -> list[str]:
         return f"""kube-apiserver --etcd-servers=http://127.0.0.1:{self.etcd.port} --bind-address=127.0.0.1
-            --secure-port={self.port}
+            --secure-port={self.port} --feature-gates=PodTopologyLabelsAdmission=true
             --advertise-address=127.0.0.1 --endpoint-reconciler-type=none --tls-cert-file=ca.crt --tls-private-key-file=key
             --token-auth-file=tokens --authorization-mode=RBAC --service-cluster-ip-range=10.0.0.0/24
             --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=key

@@ -54,7 +54,7 @@ metadata:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/instance: holdfast
     app.kubernetes.io/version: "0.3.0"
-  annotations: { holdfast/anti-affinity: required }
+  annotations: { holdfast/anti-affinity: preferred }
 spec:
   serviceName: holdfast-nodes
   replicas: 3
@@ -86,12 +86,14 @@ spec:
       terminationGracePeriodSeconds: 60
       affinity:
         podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-          - labelSelector:
-              matchLabels:
-                app.kubernetes.io/instance: holdfast
-                app.kubernetes.io/name: holdfast
-            topologyKey: kubernetes.io/hostname
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/instance: holdfast
+                  app.kubernetes.io/name: holdfast
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

@@ -28,7 +28,8 @@ HEAD = """\
 """
 # What releases may look like; the first is the plain one.
 WISHES = {
-    "plain": {"bootstrap": {"enabled": False}},
+    # `kubectl apply` cannot tell whether existing nodes share a machine.
+    "plain": {"bootstrap": {"enabled": False}, "antiAffinity": "preferred"},
     "everything": {
         "nodes": 5, "settings": {"backup.to": "s3://bucket/holdfast", "journal.keep_ms": 7776000000}, "variablesFrom": ["store"],
         "storage": {"class": "fast"}, "unevenZones": "DoNotSchedule", "monitoring": {"enabled": True, "labels": {"release": "prometheus"}},
