@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range, sync::LazyLock};
 
+use futures::StreamExt;
 use proto_client::{Client, v1};
 use proto_record::{
     codec::{self, Kind},
