@@ -64,7 +64,14 @@ class Team:
         """What must hold after every journey. Each violation is reported once, so that it fails only its own journey."""
         problems = [f"{path} changed unasked" for path, value in list(self.values.items()) if self.accept(path) != value]
         for path, recipients in self.recipients.items():
-            named = {reader["principal"] for reader in self.json(ADMIN, f"holdfast secret readers {path}")["readers"]}
+            answer = self.json(ADMIN, f"holdfast secret readers {path}")
+            named = {reader["principal"] for reader in answer["readers"]}
+            if any(gap["kind"] == "archived" for gap in answer["coverage"]["gaps"]):
+                named |= {who for who in recipients - named if self._has_read_in_archive(who, path)}
             problems += [f"{who} received {path}, but its readers are {sorted(named)}" for who in recipients - named]
             recipients &= named
         assert not problems, "\n".join(problems)
+
+    def _has_read_in_archive(self, who: str, path: str) -> bool:
+        query = f"holdfast audit query --subject {path} --actor {who} --operation secret.read --outcome done --limit 1"
+        return bool(self.json(ADMIN, query)["records"])
