@@ -49,6 +49,7 @@ class Operator:
     def _fix(self, finding: Any) -> None:
         kind, subject, fix = finding["kind"], finding["subject"], finding["fix"]
         print(f"  {kind} {subject}: {finding['detail']}\n    $ {fix}")
+        assert "outdated copy" not in finding["detail"], "a clock jump does not outdate the backup"
         self.done[subject if kind == "health" else kind] += 1
         if fix.startswith("holdfast put "):
             value = secrets.token_hex(16)

@@ -97,12 +97,12 @@ impl Writer<'_> {
         own.renewed_us = self.place.clock.as_ref().map_or(0, |clock| clock.now().0);
         own.locked_on = claim.lock.as_ref().map(|lock| lock.boot_id.clone());
         let written = self.store.put_owner(own, &self.engine.sealing.signer()).await;
-        let renewed_us = written.is_ok().then_some(own.renewed_us);
+        let renewed = written.is_ok().then_some((own.revision, own.renewed_us));
         claim.is_unwritten = written.is_err();
         let warning = written.err().map(|error| {
             format!("the owner object cannot be renewed, so a restore cannot tell that this cluster runs (an immutable bucket needs versioning): {error}")
         });
-        self.engine.backup.progress.send_modify(|progress| (progress.renewed_us, progress.owner_warning) = (renewed_us, warning));
+        self.engine.backup.progress.send_modify(|progress| (progress.renewed, progress.owner_warning) = (renewed, warning));
     }
 }
 

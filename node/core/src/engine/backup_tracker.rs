@@ -60,8 +60,8 @@ pub struct BackupProgress {
     /// The leader did not answer this node's last request, so the other fields may be out of date.
     #[serde(skip)]
     pub is_unconfirmed: bool,
-    /// The time in the owner object that the leader wrote last.
-    pub(crate) renewed_us: Option<u64>,
+    /// The record, and the time in microseconds, in the owner object that the leader wrote last.
+    pub(crate) renewed: Option<(u64, u64)>,
     /// Why this cluster must not write to the location.
     pub(crate) refusal: Option<String>,
     /// Why the leader does not renew the owner object, although it saves backups.

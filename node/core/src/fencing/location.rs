@@ -76,15 +76,18 @@ impl Fence {
         self.engine.check_live().ok()?;
         let (cluster, signer) = (hex::encode(&self.engine.sealing.cluster()), self.engine.sealing.signer().public().to_string());
         // Taken first, so that the object is at least as new.
-        let renewed_us = self.engine.backup.progress().renewed_us;
+        let renewed = self.engine.backup.progress().renewed;
         let reading = async { Ok::<_, BackupError>(self.place.store().await?.owner(&cluster, &signer).await?) };
         let read = timeout(TIMEOUT, reading).await;
         let problem = match &read {
             Err(_) => Some("it does not answer".to_owned()),
             Ok(Err(error)) => Some(error.to_string()),
-            Ok(Ok(None)) => renewed_us.map(|_| "the leader's backup is not there; check backup.to and its mount".to_owned()),
-            Ok(Ok(Some(owner))) => renewed_us
-                .filter(|leader_us| leader_us.saturating_sub(owner.renewed_us) > REPLICA_LAG_MAX_US)
+            Ok(Ok(None)) => renewed.map(|_| "the leader's backup is not there; check backup.to and its mount".to_owned()),
+            // The times alone would make a newer object look outdated after the clock was set back.
+            Ok(Ok(Some(owner))) => renewed
+                .filter(|(revision, leader_us)| {
+                    owner.revision < *revision && leader_us.saturating_sub(owner.renewed_us) > REPLICA_LAG_MAX_US
+                })
                 .map(|_| format!("it is an outdated copy, last written by {owner}")),
         };
         // A read node never writes a backup, and is never promoted.
