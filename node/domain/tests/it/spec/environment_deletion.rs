@@ -17,7 +17,7 @@ fn upgraded() -> Fact {
     members::all_understand(LIFECYCLE_LEVEL)
 }
 
-fn delete_environment(name: &str) -> Request {
+pub(super) fn delete_environment(name: &str) -> Request {
     keys::ask(KeysCommand::DeleteEnvironment { environment: environment(name) })
 }
 
@@ -108,12 +108,16 @@ fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
 }
 
 fn may_remain(piece: &Piece) -> bool {
+    use node_domain::areas::changes::ChangesRow;
     use node_domain::guard::GuardPiece;
     match piece {
         Piece::Keys(KeysPiece::Deleted(..)) | Piece::Policy(_) | Piece::Token(_) => true,
         Piece::Guard(GuardPiece::Promotion(plan)) => !plan.is_open(plan.created),
         Piece::Guard(GuardPiece::Alert(_) | GuardPiece::Rule(_)) => true,
-        Piece::Area(row) => matches!(**row, AreaRow::AuditStreams(AuditStreamsRow::Retention(..))),
+        Piece::Area(row) => match &**row {
+            AreaRow::Changes(ChangesRow::Request(request)) => request.closure.is_some(),
+            row => matches!(row, AreaRow::AuditStreams(AuditStreamsRow::Retention(..))),
+        },
         _ => false,
     }
 }

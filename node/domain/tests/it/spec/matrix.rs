@@ -95,7 +95,11 @@ fn verdict(asked: &Asked, operation: Operation) -> &'static str {
         // Founding again: nobody may, and no policy says so.
         Err(_) if operation == Operation::Found => "never",
         // Whom a plan does not concern is told that there is none.
-        Err(Rejection::NotFound { what, .. }) if what == "promotion" || what.starts_with("break-glass") => "-",
+        Err(Rejection::NotFound { what, .. })
+            if what == "promotion" || what == "change request" || what.starts_with("break-glass") =>
+        {
+            "-"
+        }
         Err(rejection) => panic!("{}: {rejection}", operation.word()),
     }
 }
@@ -192,7 +196,10 @@ fn whoever_may_do_something_holds_the_capability_that_the_operation_is_mapped_to
 
 /// Whether it depends on who the caller is, and on no capability.
 fn is_by_identity(operation: &Operation) -> bool {
-    *operation == Operation::UserConfirm || break_glass::BY_NAME.contains(operation) || pipelines::BY_RUN.contains(operation)
+    *operation == Operation::UserConfirm
+        || break_glass::BY_NAME.contains(operation)
+        || pipelines::BY_RUN.contains(operation)
+        || changes::BY_REQUEST.contains(operation)
 }
 
 /// What is not for everybody with a token though no one capability decides: founding again, and plans, which are for whom they concern.

@@ -9,6 +9,7 @@ mod archive;
 mod audit_streams;
 mod break_glass;
 mod capacity;
+mod changes;
 mod conditions;
 mod disclosure;
 mod effects;
@@ -82,4 +83,5 @@ const AREAS: &[matrix::OfArea] = &[
     people::of_operation,
     administration::of_operation,
     exposures::of_operation,
+    changes::of_operation,
 ];

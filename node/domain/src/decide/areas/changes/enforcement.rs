@@ -19,7 +19,7 @@ use crate::rejection::Rejection;
 use crate::rotation::RotationEvent;
 use crate::secret::Secret;
 use crate::state::State;
-use crate::token::Token;
+use crate::token::{Login, Token};
 
 const PROPOSE: &str = "propose it instead, with `--propose` on the holdfast command line, in the web UI, or with Changes.Propose";
 const LOG_IN: &str = "your exception applies only to a login or to a token that root created; log in, or use `--propose`";
@@ -203,7 +203,7 @@ impl Check<'_> {
         let caller = Exception::Principal(token.principal.clone());
         // Otherwise anyone who may create tokens could take the name.
         let proves_name =
-            |own: &Token| own.principal == token.principal && (own.login.is_of_its_own() || own.created_by.as_str() == ROOT);
+            |own: &Token| own.principal == token.principal && (own.login != Login::Token || own.created_by.as_str() == ROOT);
         let writers: Vec<_> = state.lineage(token).any(proves_name).then_some(&caller).into_iter().chain(route).collect();
         let unmet = rules.into_iter().filter(|rule| !writers.iter().any(|writer| rule.exceptions.contains(*writer)));
         let mut grant = None;

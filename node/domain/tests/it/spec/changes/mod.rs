@@ -1,0 +1,153 @@
+//! Protected folders and change requests. Paul writes, and Bea and Bo approve.
+
+mod enforcement;
+mod golden;
+mod requests;
+
+use super::break_glass::by;
+use super::*;
+use matrix::samples::Sample;
+use matrix::ways::Way;
+use node_domain::Command;
+use node_domain::areas::changes::{
+    Change, ChangeItem, ChangeRequest, ChangeRule, ChangesCommand, ChangesUpkeep, Exception, Prepared, Reviewed, Step,
+};
+use node_domain::areas::{AreaCommand, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::limits;
+use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::sealed::Sealed;
+use node_domain::secret::AboutChange;
+use world::HOME;
+
+/// Who may do these depends on the request or rule. For others, it does not exist.
+pub(super) const BY_REQUEST: &[Operation] = &[
+    Operation::ChangeRuleList,
+    Operation::ChangePropose,
+    Operation::ChangeRead,
+    Operation::ChangeApprove,
+    Operation::ChangeReject,
+    Operation::ChangeCancel,
+    Operation::ChangeApply,
+];
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    use Operation as O;
+    let proposed = |more: Vec<Fact>, request: Request| -> Request {
+        Box::new(move |world| {
+            [team(), by("paul", propose_put("pay/new"))].into_iter().chain(more).for_each(|fact| fact(world));
+            request(world)
+        })
+    };
+    let sample = match operation {
+        O::ChangeRuleSet => Sample::Asked(protect("pay/", 1, &[])),
+        O::ChangeRuleList => Sample::Asked(ask(ChangesCommand::ListRules { environment: None })),
+        O::ChangePropose => Sample::Asked(propose_put("pay/new")),
+        O::ChangeRead => Sample::Asked(proposed(vec![], on_newest(|id| ChangesCommand::Read { id }))),
+        O::ChangeApprove => Sample::Asked(proposed(vec![], approve())),
+        O::ChangeReject => Sample::Asked(proposed(vec![], reject())),
+        O::ChangeCancel => Sample::Asked(proposed(vec![], cancel())),
+        O::ChangeApply => Sample::Asked(proposed(vec![by("bea", approve())], apply())),
+        O::ChangeExpire => Sample::Itself(proposed(vec![later_ms(limits::CHANGE_AGE_MS + 1000)], expire())),
+        O::ChangeRewrap => Sample::Itself(proposed(vec![done(keys::rotate(HOME, 2))], rewrap())),
+        O::ChangeRuleRemove => {
+            Sample::Beside(Box::new(protected(1).and(by("paul", propose_rule(None))).and(by("bea", approve()))), apply())
+        }
+        O::ChangeException => Sample::Beside(Box::new(given([done(protect("pay/", 1, &["root"]))])), put("pay/key")),
+        O::ChangeBypass => {
+            let mut world = under_a_grant();
+            world.hold("root", world.credential("grant"));
+            Sample::Beside(Box::new(world), put("pay/key"))
+        }
+        _ => return None,
+    };
+    Some((sample, Vec::new()))
+}
+
+fn team() -> Fact {
+    Box::new(|world| {
+        world.rule("paul", Some(HOME), "read create update delete governance", "*", false);
+        ["bea", "bo"].into_iter().for_each(|who| world.rule(who, Some(HOME), "approve", "*", false));
+    })
+}
+
+fn protected(approvals: u32) -> World {
+    given([added("pay/key", 1), team(), done(protect("pay/", approvals, &[]))])
+}
+
+fn under_a_grant() -> World {
+    let profile = break_glass::put_profile(break_glass::profile());
+    protected(1).and(break_glass::people()).and(done(profile)).and(break_glass::activated())
+}
+
+fn ask(command: ChangesCommand) -> Request {
+    Box::new(|world| {
+        members::all_understand(MAINTENANCE_LEVEL)(world);
+        Command::Area(Box::new(AreaCommand::Changes(command)))
+    })
+}
+
+fn folder_rule(folder: &str, approvals: u32, exceptions: &[&str]) -> ChangeRule {
+    let exceptions = exceptions.iter().map(|text| Exception::parse(text).unwrap()).collect();
+    ChangeRule { environment: environment(HOME), folder: folder.to_owned(), approvals, exceptions }
+}
+
+fn protect(folder: &str, approvals: u32, exceptions: &[&str]) -> Request {
+    ask(ChangesCommand::SetRule(folder_rule(folder, approvals, exceptions)))
+}
+
+fn propose_rule(after: Option<ChangeRule>) -> Request {
+    let change = Change::Rule { before: folder_rule("pay/", 0, &[]), after };
+    ask(ChangesCommand::Propose { change, reason: String::new(), prepared: Vec::new() })
+}
+
+fn propose_put(at: &'static str) -> Request {
+    Box::new(move |world| {
+        let (step, reviewed) = (Step::Put(AboutChange::default()), world.secret_in(HOME, at).as_ref().map(Reviewed::of));
+        let items = vec![ChangeItem { path: path(at), step, reviewed, other_reviewed: None, difference: None }];
+        let prepared = vec![Prepared { sealed: Some(world.seal("proposed")), ..Prepared::default() }];
+        let change = Change::Secrets { environment: environment(HOME), items };
+        ask(ChangesCommand::Propose { change, reason: "OPS-7".into(), prepared })(world)
+    })
+}
+
+fn newest(world: &World) -> &ChangeRequest {
+    world.state.areas().changes.requests().last().expect("there is a request")
+}
+
+fn on_newest(command: fn(u64) -> ChangesCommand) -> Request {
+    Box::new(move |world| ask(command(newest(world).id))(world))
+}
+
+fn approve() -> Request {
+    on_newest(|id| ChangesCommand::Approve { id })
+}
+
+fn reject() -> Request {
+    on_newest(|id| ChangesCommand::Reject { id, reason: "not today".into() })
+}
+
+fn cancel() -> Request {
+    on_newest(|id| ChangesCommand::Cancel { id })
+}
+
+fn apply() -> Request {
+    on_newest(|id| ChangesCommand::Apply { id, prepared: vec![Prepared::default()] })
+}
+
+fn upkeep(step: ChangesUpkeep) -> Command {
+    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Changes(step))))
+}
+
+fn expire() -> Request {
+    Box::new(|world| upkeep(ChangesUpkeep::Expire { id: newest(world).id }))
+}
+
+fn rewrap() -> Request {
+    Box::new(|world| {
+        let id = newest(world).id;
+        let old = world.state.areas().changes.value(id, 0).unwrap().clone();
+        let sealed = Box::new(Sealed::new(2, old.seal.value_id, old.seal.size_bytes, false, old.payload.unwrap()));
+        upkeep(ChangesUpkeep::Rewrap { id, item: 0, sealed })
+    })
+}
