@@ -20,7 +20,10 @@ class Machine:
     def __init__(self, home: Path) -> None:
         self.home, self.settings, self.data = home, home / "etc/holdfast", home / "var/lib/holdfast"
         self.port, self.peer_port = free_ports(2)
-        self.url, self.host = f"https://127.0.0.1:{self.port}", f"--host 127.0.0.1 --port {self.port} --peer-port {self.peer_port}"
+        self.url, self.host = (
+            f"https://127.0.0.1:{self.port}",
+            f"--host 127.0.0.1 --port {self.port} --peer-port {self.peer_port}",
+        )
         self.variables = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(home), "HOLDFAST_TIMEOUT": "90s"}
         self.install = f"holdfast install --root {home} --start-command 'sh {home}/restart'"
         self.node: subprocess.Popen[bytes] | None = None
@@ -40,7 +43,9 @@ class Machine:
 
     def sh(self, script: str, code: int = 0) -> str:
         """Asserts the exit code. Returns standard output, or after a failure standard error."""
-        done = subprocess.run(["bash", "-ec", script], cwd=self.home, env=self.variables, input="", capture_output=True, text=True)
+        done = subprocess.run(
+            ["bash", "-ec", script], cwd=self.home, env=self.variables, input="", capture_output=True, text=True
+        )
         assert done.returncode == code, f"{script}: exit code {done.returncode}\n{done.stderr}"
         return done.stderr if code else done.stdout
 
@@ -50,7 +55,13 @@ class Machine:
             self.node.wait()
 
     def _manage(self) -> None:
-        command = [*TIED, "holdfastd", "server", f"--config={self.settings}/holdfast.toml", "--set=login.password_memory_kib=8192"]
+        command = [
+            *TIED,
+            "holdfastd",
+            "server",
+            f"--config={self.settings}/holdfast.toml",
+            "--set=login.password_memory_kib=8192",
+        ]
         variables = self.variables | {"SSL_CERT_FILE": TRUST_STORE, "SSL_CERT_DIR": ""}
         with open(self._requests) as requests, (self.home / "node.log").open("ab") as log:
             while caller := requests.readline().strip():
