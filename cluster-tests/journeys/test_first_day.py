@@ -75,7 +75,7 @@ def test_the_first_administrator_sets_up_a_team_without_a_root_token(server, com
     ben, cleo = server.links(server.follow(guide, "Create starter policies", "Invite people"))
     without_groups = copy.copy(company)
     without_groups.groups = {}
-    token = server.sh("cat .local/state/holdfast/login*/*").strip()
+    token = server.sh("cat .local/state/holdfast/logins/*").strip()
     set_up.configure_sso(without_groups, Api(server.url, server.home / "kit/ca.pem", token))
     server.follow(guide, "Use single sign-on", "Give CI access")
 
