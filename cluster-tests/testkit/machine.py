@@ -62,6 +62,8 @@ class Machine:
             f"--config={self.settings}/holdfast.toml",
             "--set=login.password_memory_kib=8192",
         ]
+        # A busy machine must not look like a lost leader.
+        command += [f"--set=replication.{one}" for one in ("heartbeat_ms=200", "election_min_ms=800", "election_max_ms=1400")]
         variables = self.variables | {"SSL_CERT_FILE": TRUST_STORE, "SSL_CERT_DIR": ""}
         with open(self._requests) as requests, (self.home / "node.log").open("ab") as log:
             while caller := requests.readline().strip():

@@ -93,8 +93,8 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
         return report(&node, "has started", session);
     }
     let client = connect(&node, &ticket.authority, session).await?;
-    let role = wait_until_ready(&client, &node, ticket.auto_promote, session).await?;
-    report(&node, &format!("has joined as a {role}"), session)
+    wait_until_ready(&client, &node, ticket.auto_promote, session).await?;
+    report(&node, if ticket.auto_promote { "has joined as a voter" } else { "has joined" }, session)
 }
 
 /// It does not wait for the node, which may need others for a quorum.
@@ -121,8 +121,7 @@ async fn connect(node: &NodeDirectory, other_ca: &str, session: &Session) -> Res
     Ok(Client::connect(config).await?)
 }
 
-/// Returns the node's role: voter, learner or standby.
-async fn wait_until_ready(client: &Client, node: &NodeDirectory, must_vote: bool, session: &Session) -> Result<String, Failure> {
+async fn wait_until_ready(client: &Client, node: &NodeDirectory, must_vote: bool, session: &Session) -> Result<(), Failure> {
     let (id, began) = (node.member.node_id, Instant::now());
     let limit = if session.has_own_timeout() { session.timeout } else { START_TIMEOUT };
     session.out.note(&format!("waiting for node {id}"));
@@ -134,8 +133,7 @@ async fn wait_until_ready(client: &Client, node: &NodeDirectory, must_vote: bool
                 let failed = health.indicators.into_iter().find(|indicator| indicator.status == "fail");
                 failed.map_or_else(|| "it is still starting".to_owned(), |indicator| indicator.says)
             }
-            Ok(health) if matches!(health.role.as_str(), "leader" | "follower") => return Ok("voter".to_owned()),
-            Ok(health) if !must_vote => return Ok(health.role),
+            Ok(health) if !must_vote || matches!(health.role.as_str(), "leader" | "follower") => return Ok(()),
             Ok(_) => format!("it has no vote; `holdfast cluster promote {id}` gives it one, or says why it cannot"),
         };
         if began.elapsed() > limit {

@@ -8,7 +8,7 @@ use tonic::Code;
 
 use super::cannot;
 use crate::{
-    commands::policy::defaults,
+    commands::{grants::Given, policy::defaults},
     exit::{Doing, Exit, Failure},
     input,
     output::time,
@@ -63,7 +63,7 @@ async fn set_up(root: &Client, names: &[String]) -> Result<Vec<Invitation>, Fail
 
 async fn invite(root: &Client, name: &str) -> Result<Invitation, Failure> {
     let reset = v1::CreateInvitationRequest { name: name.to_owned(), ..Default::default() };
-    let grants = v1::Grants { policies: vec![defaults::ADMINISTRATOR.to_owned()], ..Default::default() };
+    let grants = v1::Grants { policies: vec![defaults::ADMINISTRATOR.to_owned()], ..v1::Grants::from(Given::default()) };
     let new = v1::CreateInvitationRequest { grants: Some(grants), requires_totp: true, ..reset.clone() };
     let created = match root.invitations().create(new).await {
         Err(error) if error.code == Code::AlreadyExists => root.invitations().create(reset).await,
