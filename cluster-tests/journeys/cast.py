@@ -39,4 +39,9 @@ TEAMS = {method: _team(method) for method in METHODS}
 SECOND_ADMINISTRATOR = Person("sam", "password", ["administrators"])
 DEVELOPERS = [Person("devi", "oidc", ["web"]), Person("lee", "oidc", ["web-leads"])]
 ACCESS_ADMINISTRATORS = [Person("ivy", "oidc", ["access-admins"]), Person("max", "oidc", ["access-admins"])]
-PEOPLE = [SECOND_ADMINISTRATOR, *ACCESS_ADMINISTRATORS, *DEVELOPERS, *(person for team in TEAMS.values() for person in team.values())]
+PEOPLE = [
+    SECOND_ADMINISTRATOR,
+    *ACCESS_ADMINISTRATORS,
+    *DEVELOPERS,
+    *(person for team in TEAMS.values() for person in team.values()),
+]

@@ -2,14 +2,13 @@
 
 import re
 
-from command_support import CommandCase
-from harness import Cluster, until
+from harness import Case, Cluster, until
 from http_support import request
 
 DENIED = 4
 
 
-class Administration(CommandCase):
+class Administration(Case):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -101,7 +100,11 @@ class Administration(CommandCase):
         for inviter, name in (("ada", "ben"), ("ada", "twin"), ("ben", "early")):
             self.invite(inviter, name)
         grant, confirm = "policy grant $APP --to user/$APP-ada", "user confirm $APP-ben"
-        for requester, command, approvers in (("ada", grant, "ada ben"), ("ben", grant, "ada twin"), ("abe", confirm, "ada ben twin")):
+        for requester, command, approvers in (
+            ("ada", grant, "ada ben"),
+            ("ben", grant, "ada twin"),
+            ("abe", confirm, "ada ben twin"),
+        ):
             change = self.propose(requester, command)
             for approver in approvers.split():
                 self.fails(DENIED, "approve", f"by {approver} change approve {change}")
@@ -116,6 +119,11 @@ class Administration(CommandCase):
         self.accept("ben")
         self.fails(DENIED, "reset the credentials", f"by ben change approve {change}")
         self.sh(f"holdfast {confirm}; by ben change approve {change}")
+
+    def test_resending_an_invitation_is_a_reset_only_if_someone_else_does_it(self):
+        self.sh("by ada user invite $APP --policy access")
+        self.assertNotIn("one person", self.fails(0, "", "by ada user reset $APP").stderr)
+        self.fails(0, "one person", "by abe user reset $APP")
 
     def test_an_update_keeps_policies_that_the_caller_lacks_but_does_not_widen_them(self):
         self.sh("holdfast policy put $APP-no --deny 'development:x:read'")
