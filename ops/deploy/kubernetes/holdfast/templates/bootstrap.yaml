@@ -50,7 +50,7 @@ data:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ trunc 54 $name }}-{{ list .Values .Chart.Version | toJson | sha256sum | trunc 8 }}
+  name: {{ trunc 54 $name }}-{{ list .Values .Chart.Version $nodes $names | toJson | sha256sum | trunc 8 }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   template:
