@@ -32,3 +32,7 @@ def test_two_administrators_onboard_a_service_and_a_colleague(company):
     approved(company, "policy grant billing --to user/nia", approver="nia")
     company.sh("nia", login)
     assert company.sh("nia", "holdfast get staging:billing/key -o raw") == "value"
+
+    own = company.json("max", "holdfast policy grant billing --duration 1h --propose")
+    assert "max@example.org" in own["summary"]
+    company.sh("max", f"holdfast change cancel {own['id']} --yes")

@@ -26,7 +26,9 @@ class Administration(Case):
         self.variables |= {"HOLDFAST_YES": "true", "BASH_ENV": str(self.home / "functions")}
         self.sh("""holdfast put $APP/key --generate 32; holdfast policy put $APP --allow "development:$APP/*:read"
             holdfast policy put access --allow '*:*:identities,policies,approve,tokens'""")
-        for name in ("ada", "abe"):
+
+    def administrators(self, *names):
+        for name in names or ("ada", "abe"):
             self.sh(f"holdfast user create $APP-{name} --policy access --password-file password")
             self.log_in(name)
 
@@ -52,6 +54,7 @@ class Administration(Case):
         return re.search(r"`holdfast ([^`]+) --propose`", self.fails(DENIED, "--propose", command).stderr)[1]
 
     def test_a_refusal_names_the_request_after_which_the_command_works(self):
+        self.administrators()
         for command in (
             "machine create $APP",
             "user invite $APP",
@@ -68,6 +71,7 @@ class Administration(Case):
         self.fails(DENIED, "at your request", "by ada policy put $APP --allow '*:*:read'")
 
     def test_an_approval_covers_only_the_reviewed_policy_and_its_requester(self):
+        self.administrators()
         change = self.propose("ada", "policy grant $APP --to user/$APP-ada")
         self.fails(6, "0 of 1", f"by ada change apply {change}")
         self.sh(f"by abe change approve {change}")
@@ -81,6 +85,7 @@ class Administration(Case):
         self.fails(2, "root cannot be granted", "by ada policy grant root --to user/$APP-ada --propose")
 
     def test_a_temporary_grant_cannot_be_passed_on_and_expires(self):
+        self.administrators()
         self.approved("policy grant $APP --duration 1h")
         self.log_in("ada")
         self.sh("by ada get $APP/key")
@@ -97,6 +102,7 @@ class Administration(Case):
         self.assertEqual(self.json("holdfast group get renamed")["policies"], [])
 
     def test_one_person_cannot_approve_alone_but_a_confirmed_colleague_can(self):
+        self.administrators()
         for inviter, name in (("ada", "ben"), ("ada", "twin"), ("ben", "early")):
             self.invite(inviter, name)
         grant, confirm = "policy grant $APP --to user/$APP-ada", "user confirm $APP-ben"
@@ -109,9 +115,10 @@ class Administration(Case):
             for approver in approvers.split():
                 self.fails(DENIED, "approve", f"by {approver} change approve {change}")
         self.fails(DENIED, "--propose", f"by ada {confirm}")
-        change = self.propose("ada", grant)
+        change, earlier = self.propose("ada", grant), self.propose("ben", grant)
         self.approved(self.advice(f"by ben change approve {change}"))
         self.fails(DENIED, "one person", f"by early change approve {change}")
+        self.fails(DENIED, "cancel and repeat", f"by ada change approve {earlier}")
         self.approved(grant, "ben", "ada")
 
         self.fails(0, "user confirm", "by ada user reset $APP-ben -o raw > link")
@@ -121,11 +128,13 @@ class Administration(Case):
         self.sh(f"holdfast {confirm}; by ben change approve {change}")
 
     def test_resending_an_invitation_is_a_reset_only_if_someone_else_does_it(self):
+        self.administrators()
         self.sh("by ada user invite $APP --policy access")
         self.assertNotIn("one person", self.fails(0, "", "by ada user reset $APP").stderr)
         self.fails(0, "one person", "by abe user reset $APP")
 
     def test_an_update_keeps_policies_that_the_caller_lacks_but_does_not_widen_them(self):
+        self.administrators("ada")
         self.sh("holdfast policy put $APP-no --deny 'development:x:read'")
         kept = "--policy $APP,$APP-no"
         self.sh(f"holdfast user invite $APP {kept} --bind-env development --bind-cidr 10.0.0.0/8 --ttl 2h")

@@ -26,7 +26,7 @@ impl Desk<'_> {
     }
 
     /// How to separate two users of whom one has invited or reset the other. Empty for other ties.
-    fn how_to_confirm(&self, requester: &PrincipalName) -> String {
+    fn how_to_confirm(&self, requester: &PrincipalName, asked: Stamp) -> String {
         let (state, own) = (self.state, &self.token.principal);
         let depends = |(user, on): &(&PrincipalName, &PrincipalName)| {
             matches!(state.identity.login_source(user), Some(LoginSource::User(_)))
@@ -34,6 +34,9 @@ impl Desk<'_> {
                 && state.person(user).possible_users().contains(*on)
         };
         let tied = [(own, requester), (requester, own)].into_iter().find(depends);
+        if tied.is_none() && own != requester && state.confirmed_at(requester).is_some_and(|confirmed| asked < confirmed) {
+            return format!(". The request is older than the confirmation of {requester}, who can cancel and repeat it");
+        }
         tied.filter(|_| state.members().level() >= MAINTENANCE_LEVEL).map_or_else(String::new, |(user, _)| {
             format!(". If you are two people, have that confirmed for later requests: `holdfast user confirm {user} --propose`")
         })
@@ -47,7 +50,7 @@ impl Desk<'_> {
         approved_by: &[PrincipalName],
     ) -> Option<String> {
         if let Some(why) = self.why_requester(what, asked_by, makers) {
-            return Some(why + &self.how_to_confirm(asked_by));
+            return Some(why + &self.how_to_confirm(asked_by, asked));
         }
         let (state, now) = (self.state, self.context.stamp);
         let caller = state.person(&self.token.principal).with_tokens(now);
@@ -55,7 +58,7 @@ impl Desk<'_> {
         let creators = state.hands_of_login(asked_by);
         let requester = state.person(asked_by).with_tokens(now).through(makers.iter().filter(|name| !creators.contains(*name)));
         if let Some(why) = caller.why_same(&requester.since(asked)) {
-            let advice = self.how_to_confirm(asked_by);
+            let advice = self.how_to_confirm(asked_by, asked);
             return Some(format!(
                 "you and the requester {asked_by} count as one person, because {why}: ask another approver{advice}"
             ));

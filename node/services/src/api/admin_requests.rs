@@ -1,8 +1,8 @@
 //! Converts administrative requests from and to their messages.
 
-use node_domain::Rejection;
 use node_domain::areas::administration::{AdminRequest, Grantee, PolicyGrant};
 use node_domain::ids::{IdentityName, PolicyName};
+use node_domain::{Rejection, State};
 use proto::v1::{self, admin_request::Kind};
 
 /// Parses a grant.
@@ -40,4 +40,13 @@ pub(super) fn message(request: &AdminRequest) -> v1::AdminRequest {
         AdminRequest::Confirm(user) => Kind::Confirm(v1::ConfirmUserRequest { name: user.to_string() }),
     };
     v1::AdminRequest { kind: Some(kind) }
+}
+
+/// What to append to a summary. The entity of a single sign-on user has a generated name, which tells an approver nothing.
+pub(super) fn logins_of_entity(state: &State, request: &AdminRequest) -> String {
+    let Some(Grantee::Entity(name)) = request.grant().map(|grant| &grant.to) else { return String::new() };
+    let entities = &state.areas().entities;
+    let aliases = entities.named(false, name).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
+    let logins: Vec<String> = aliases.flat_map(|(_, alias)| &alias.principals).map(|login| state.label(login)).collect();
+    if logins.is_empty() { String::new() } else { format!("; that entity is {}", logins.join(", ")) }
 }

@@ -144,10 +144,7 @@ impl Cause {
             Cause::Restricted => {
                 "another policy does not help: ask an administrator, who sees the cause with `holdfast alert list`".into()
             }
-            Cause::SamePerson(id) => format!(
-                "ask another approver to run `holdfast promote approve {id}`. If one person invited everyone, two of the invited \
-                 people must request and approve"
-            ),
+            Cause::SamePerson(id) => format!("ask another approver to run `holdfast promote approve {id}`"),
             Cause::Unapproved(id) => format!(
                 "ask another person to run `holdfast promote approve {id}`. If the target needs no review, an administrator can run \
                  `holdfast env update NAME --approvals 0`"

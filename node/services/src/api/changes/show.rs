@@ -69,7 +69,10 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, request: &Chan
         Change::Secrets { environment, items } => {
             shown.items = items.iter().map(|each| item(state, asking, (request, environment), each)).collect();
         }
-        Change::Admin(change) => shown.admin = Some(admin_requests::message(&change.request)),
+        Change::Admin(change) => {
+            shown.summary.push_str(&admin_requests::logins_of_entity(state, &change.request));
+            shown.admin = Some(admin_requests::message(&change.request));
+        }
         Change::Rule { before, after } => (shown.rule_before, shown.rule_after) = (Some(rule(before)), after.as_ref().map(rule)),
     }
     match closure.map(|closure| &closure.outcome) {
