@@ -5,7 +5,7 @@
 //!
 //! The leader's own writes do not pass here. They come from schedules and routes, which a rule must name before they can be set up.
 
-use super::record;
+use super::{mounts, record};
 use crate::areas::AreaEvent;
 use crate::areas::changes::{ChangeRule, ChangesEvent, Exception, Outcome};
 use crate::areas::stores::{CopyStep, Direction, Keep, Route, RouteStep, StoresEvent};
@@ -26,7 +26,11 @@ const LOG_IN: &str = "your exception applies only to a login or to a token that 
 
 /// Refuses the decision, or adds the records of the exceptions that it uses.
 pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &mut Vec<Event>) -> Result<(), Rejection> {
-    if !desk.state.areas.changes.has_rules() || events.iter().any(is_approved) {
+    if !desk.state.areas.changes.has_rules() {
+        return Ok(());
+    }
+    mounts::check(desk, events)?;
+    if events.iter().any(is_approved) {
         return Ok(());
     }
     let mut check = Check { desk, records: Vec::new(), bypassed: None };

@@ -6,6 +6,7 @@
 #[deny(clippy::wildcard_enum_match_arm)]
 mod enforcement;
 mod kinds;
+mod mounts;
 mod requests;
 mod rules;
 mod secrets;

@@ -1,0 +1,76 @@
+//! Keeps the Vault API's mounts in place while they lead to a protected folder.
+//!
+//! Replacing a mount changes no secret, but its clients would read other values at the same path.
+
+use crate::areas::changes::ChangeRule;
+use crate::decide::Desk;
+use crate::event::Event;
+use crate::ids::EnvironmentName;
+use crate::operation::Effect;
+use crate::policy::vault_settings::{FOLDER, HOME, MOUNTS, OFF};
+use crate::rejection::Rejection;
+use crate::state::State;
+
+const ADVICE: &str = "first have the rule removed, with `holdfast change rule delete --propose`";
+
+/// The settings of a mount that decide where it leads.
+#[derive(PartialEq, Eq)]
+struct Target<'a> {
+    folder: Option<&'a String>,
+    kind: Option<&'a String>,
+    is_disabled: bool,
+}
+
+pub(super) fn check(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
+    let mounts: Vec<&str> = events.iter().flat_map(changed_settings).filter_map(|path| path.strip_prefix(MOUNTS)).collect();
+    if mounts.is_empty() {
+        return Ok(());
+    }
+    let (before, after) = (desk.state, desk.state.after_events(events, desk.context.stamp, &desk.token.principal)?);
+    for mount in mounts.into_iter().filter(|mount| target(before, mount) != target(&after, mount)) {
+        // A move begins by giving the folder a second path.
+        let folder = target(&after, mount).and_then(|new| new.folder);
+        let is_move = before
+            .vault_mounts(MOUNTS)
+            .iter()
+            .any(|(other, _)| target(before, other).is_some_and(|old| !old.is_disabled && old.folder == folder));
+        let is_affected = |rule: &&ChangeRule| serves(before, mount, rule) || (is_move && protects(rule, folder));
+        if let Some(rule) = before.areas.changes.rules().find(is_affected) {
+            return Err(rule.refusal(format!("moving, replacing or disabling the mount {mount}/"), ADVICE));
+        }
+    }
+    Ok(())
+}
+
+fn changed_settings(event: &Event) -> Vec<&str> {
+    let what = event.about_what();
+    match event {
+        _ if what.environment != HOME || event.operation().effect() != Effect::SecretChange => Vec::new(),
+        Event::SecretRenamed { from, to, .. } => vec![from.as_str(), to.as_str()],
+        _ => vec![what.subject],
+    }
+}
+
+fn target<'a>(state: &'a State, mount: &str) -> Option<Target<'a>> {
+    let settings = state.said_at(&EnvironmentName::parse(HOME).ok()?, &format!("{MOUNTS}{mount}"))?;
+    Some(Target { folder: settings.get(FOLDER), kind: settings.get("type"), is_disabled: settings.contains_key(OFF) })
+}
+
+/// Whether clients find the rule's secrets at this path, through a mount there or above it.
+fn serves(state: &State, path: &str, rule: &ChangeRule) -> bool {
+    let environment = rule.environment.as_str();
+    let mut mounts = path.match_indices('/').map(|(at, _)| path.split_at(at)).chain([(path, "")]);
+    mounts.any(|(mount, rest)| match target(state, mount) {
+        Some(found) if found.is_disabled => false,
+        Some(found) if found.folder.is_some() => protects(rule, found.folder),
+        // `secret/` leads to each caller's own environment. Other paths below an environment's name belong to its namespace.
+        _ => {
+            let is_built_in = mount == "secret" || matches!(mount.strip_prefix(environment), Some("" | "/secret"));
+            environment != HOME && is_built_in && matches!(rest.split('/').nth(1), None | Some("data"))
+        }
+    })
+}
+
+fn protects(rule: &ChangeRule, folder: Option<&String>) -> bool {
+    rule.environment.as_str() == HOME && folder.is_some_and(|folder| folder.starts_with("kv/") && rule.overlaps(folder))
+}
