@@ -59,7 +59,7 @@ class PublicCertificate(Case):
         until("the renewal is presented", lambda: self.is_trusted("company.pem", "a.new.example"), pause=0.3)
         self.assertTrue(self.is_trusted("$KIT/ca.pem"))
 
-        self.sh("openssl x509 -in site.pem -CA company.pem -CAkey company.key -days 0 -out $TLS/public-certificate.pem")
+        self.sh("openssl x509 -in site.pem -signkey site.key -days 0 -out next && mv next $TLS/public-certificate.pem")
         until("posture lists it", lambda: "certificate-public" in self.attempt("holdfast posture --all").stdout, pause=0.5)
 
     def test_it_is_copied_to_added_read_and_restored_nodes(self):
