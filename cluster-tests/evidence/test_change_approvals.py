@@ -56,7 +56,7 @@ class Reports(Case):
         self.sh(f"holdfast change approve {change} && holdfast promote approve {plan}", HOLDFAST_TOKEN=ben)
         since = datetime.now(timezone.utc).isoformat()
         self.sh(f"holdfast change apply {change} && holdfast promote apply {plan}", HOLDFAST_TOKEN=ana)
-        self.sh("holdfast put pay/c --generate 32", HOLDFAST_TOKEN=cleo)
+        self.sh("holdfast put pay/c -", "value", HOLDFAST_TOKEN=cleo)
         _, check, question = self.report(since)
         self.assertEqual((question["verdict"], check["examined"]), ("pass", 3))
 
