@@ -3,8 +3,10 @@
 import json
 import os
 import re
+import shutil
 import ssl
 import subprocess
+import time
 from pathlib import Path
 from unittest import mock, skipUnless
 
@@ -109,6 +111,24 @@ class Google(Conformance, Bucket):
 
 class ObjectLock(Conformance, Bucket):
     server, tool = buckets.MinIO, "minio"
+
+    @skipUnless(shutil.which("aws") and shutil.which("jq"), "NOT CHECKED: recovery of deleted backups; it needs aws and jq")
+    def test_deleted_and_overwritten_backups_are_recovered_as_the_manual_says(self):
+        live = self.cluster()
+        live.settled(saved=live.put("app/key", "kept"))
+        live.lose()
+        before = int(time.time()) + 1
+        until("the next second", lambda: time.time() > before)
+        for number, key in enumerate(re.findall("<Key>(.*?)</Key>", self.store.request("GET", "backups"))):
+            self.store.request("PUT" if number % 2 else "DELETE", f"backups/{key}")
+        self.assertRaises(RuntimeError, self.restore, live, "--test-copy")
+        login = {f"AWS_{name}": self.variables[f"HOLDFAST_S3_{name}"] for name in ("ACCESS_KEY_ID", "SECRET_ACCESS_KEY")}
+        login |= {"PATH": os.environ["PATH"], "HOME": str(self.home), "AWS_EC2_METADATA_DISABLED": "true"}
+        examples = {"BUCKET": "backups", "PREFIX": "holdfast", "2026-05-01T09:00:00": time.strftime("%FT%T", time.gmtime(before))}
+        examples["aws s3api"] = f"aws --endpoint-url {self.variables['HOLDFAST_S3_ENDPOINT']} s3api"
+        guide = testkit.Guide("operate/object-stores.md", examples)
+        guide.run("Recover deleted or overwritten backups", cwd=self.home, variables=login)
+        self.assertEqual(self.restore(live, "--test-copy", location=self.home / "recovered/holdfast").get("app/key"), "kept")
 
     def test_the_location_of_the_last_release_restores_at_each_step_of_a_rolling_upgrade(self):
         build = [testkit.REPOSITORY / "ops/released/build.sh", RELEASE]

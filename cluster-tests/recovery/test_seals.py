@@ -247,6 +247,11 @@ class Rekey(SealCase):
         self.put("db", "kept")
         add = "holdfast operator rekey --keep-others"
         self.fails(2, "remove key-file", f"{add} --shares 1 --threshold 1 < $NODE/seal.key")
+        for reason, is_permission in (("Operation wrapKey is not allowed on an expired key", False), ("No role", True)):
+            self.azure.denial = reason
+            said = self.attempt(f"{add} --kms {AZURE} < $NODE/seal.key").stderr
+            self.assertEqual((reason in said, "the key's policy" in said), (True, is_permission), said)
+        self.azure.denial = ""
         self.sh(f"{add} --kms {HSM} < $NODE/seal.key && {add} --kms {AZURE}")
         self.fails(2, "one of the seals already", f"{add} --kms {AZURE}")
         self.fails(2, "at most 4", f"{add} --kms {GCP} --kms {GCP}2 --kms {GCP}3")

@@ -18,6 +18,7 @@ class KeyVaultKeys(azure.KeyVault):
     def __init__(self, *names: str) -> None:
         super().__init__()
         self.enabled = dict.fromkeys(names, True)
+        self.denial = ""
         self.version = secrets.token_hex(16)
         self.plaintexts: dict[tuple[str, str, str], str] = {}
 
@@ -34,6 +35,8 @@ class KeyVaultKeys(azure.KeyVault):
             raise azure.error(404, "KeyNotFound", f"A key with (name/id) {name} was not found in this key vault.")
         if not self.enabled[name]:
             return reply({"error": {"code": "Forbidden", "innererror": {"code": "KeyDisabled"}}}, 403)
+        if self.denial:
+            raise azure.error(403, "Forbidden", self.denial)
         if match[1]:
             return reply({"key": {"kid": kid, "kty": "RSA"}})
         if body.keys() == {"alg", "value"} and body["alg"] == "RSA-OAEP-256" and re.fullmatch(r"[\w-]+", body["value"]):

@@ -17,6 +17,7 @@ interface Connection {
   address: string;
   database: string;
   tls_off: boolean;
+  verify_ca: boolean;
   ca_pem: string;
   admin: string;
   is_paused: boolean;
@@ -35,12 +36,14 @@ const ADMIN_HINTS: Record<string, string | undefined> = {
 function ConnectionDialog({ environment, saved }: { environment: string; saved?: Connection }) {
   const [kind, setKind] = useState(saved?.kind ?? "postgres");
   const [isPlain, setPlain] = useState(saved?.tls_off ?? false);
+  const [isCaOnly, setCaOnly] = useState(saved?.verify_ca ?? false);
   const hasUrl = kind in ADMIN_HINTS;
   async function submit(form: FormValues) {
     const name = saved?.name ?? form.text("name");
     checkUnchanged("connection", name, (await get<{ connections: Connection[] }>(urlOf(environment))).connections, saved);
     const texts = ["address", "database", "admin", "ca_pem"].map((field) => [field, form.text(field)]);
-    await change("PUT", urlOf(environment) + api`/${name}`, { ...Object.fromEntries(texts), kind, tls_off: isPlain });
+    const tls = { tls_off: isPlain, verify_ca: isCaOnly && !isPlain && !hasUrl };
+    await change("PUT", urlOf(environment) + api`/${name}`, { ...Object.fromEntries(texts), kind, ...tls });
     return `Saved the connection ${name}.`;
   }
   return (
@@ -66,6 +69,7 @@ function ConnectionDialog({ environment, saved }: { environment: string; saved?:
           name="address"
           initial={saved?.address}
           placeholder={hasUrl ? "https://…" : "host:port"}
+          hint={hasUrl ? undefined : "List replicas after the primary, separated by commas."}
           required
         />
         {!hasUrl && <Field label="Database" name="database" initial={saved?.database} placeholder="optional" />}
@@ -91,6 +95,11 @@ function ConnectionDialog({ environment, saved }: { environment: string; saved?:
           rows={3}
           hint="PEM. Empty means the system's trusted CAs."
         />
+      )}
+      {!isPlain && !hasUrl && (
+        <Checkbox checked={isCaOnly} onChange={setCaOnly}>
+          Verify only the CA, for a server that has its own, as in Cloud SQL
+        </Checkbox>
       )}
     </FormDialog>
   );
