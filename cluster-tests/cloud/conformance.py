@@ -31,12 +31,17 @@ def main() -> int:
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--store", choices=CLOUDS, help="test this cloud's secret store")
-    parser.add_argument("--store-option", action="append", default=[], metavar="NAME=VALUE", help="a flag of `holdfast store put`")
+    parser.add_argument(
+        "--store-option", action="append", default=[], metavar="NAME=VALUE", help="a flag of `holdfast store put`"
+    )
     parser.add_argument("--kms", nargs=2, metavar="KEY", help="test seals with two existing keys, named as for `operator rekey`")
     parser.add_argument("--kms-endpoint", metavar="URL", help="another address than the public cloud's")
     parser.add_argument("--backup", metavar="URL", help="test backups in a new folder below this location")
     parser.add_argument(
-        "--credential", metavar="FILE", type=os.path.abspath, help="JSON credential for the store, and for Azure's or Google's keys"
+        "--credential",
+        metavar="FILE",
+        type=os.path.abspath,
+        help="JSON credential for the store, and for Azure's or Google's keys",
     )
     options = parser.parse_args()
     keys: list[str] = options.kms or []
@@ -48,7 +53,8 @@ def parse() -> argparse.Namespace:
         "--kms-endpoint needs --kms": options.kms_endpoint and not keys,
         "--kms needs two different keys that both start with aws:, azure: or gcp:": keys
         and (keys[0] == keys[1] or len(services) > 1 or not services <= set(CLOUDS)),
-        "--credential needs --store, or keys of Azure or Google": options.credential and not (options.store or services - {"aws"}),
+        "--credential needs --store, or keys of Azure or Google": options.credential
+        and not (options.store or services - {"aws"}),
         "--backup needs a URL like s3://BUCKET, without a query": options.backup
         and not re.fullmatch(r"(s3|gs|az|https://[^/?#]+)(://|/)[^/?#][^?#]*", options.backup),
     }
@@ -82,7 +88,9 @@ def backup(options: argparse.Namespace, prefix: str) -> bool:
     account = {"location": f"{options.backup.rstrip('/')}/{prefix}"}
 
     def clean_up() -> bool:
-        return rust_test("storage-backup", "--lib", "store::tests::cloud_account::the_objects_of_a_conformance_run_are_deleted", account)
+        return rust_test(
+            "storage-backup", "--lib", "store::tests::cloud_account::the_objects_of_a_conformance_run_are_deleted", account
+        )
 
     # On the empty folder, this finds wrong credentials before a cluster waits for them.
     if not clean_up():

@@ -10,14 +10,14 @@ import unittest
 import urllib.request
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path.extend([str(HERE.parent), str(HERE.parent / "drills/stores")])
+sys.path.extend(str(Path(__file__).resolve().parents[1] / path) for path in (".", "drills/stores"))
 import fakes
 from fakes.kms import CloudKms, KeyVaultKeys
 from fakes.server import Server
 from testkit import BIN
 from testkit.buckets import FakeGoogleStorage
 
+COMMAND = Path(__file__).resolve().with_name("conformance.py")
 # Names that the suite uses below its prefix, and one of another run.
 FOREIGN = ["cas", "deleted", "listless", "holdfast-conformance-0123456789abcdef-cas"]
 
@@ -32,7 +32,7 @@ class Conformance(unittest.TestCase):
         tools = {"CARGO_HOME": f"{Path.home()}/.cargo", "RUSTUP_HOME": f"{Path.home()}/.rustup", "HOLDFAST_BIN": str(BIN)}
         tools |= {name: value for name, value in os.environ.items() if is_kept(name)}
         variables |= {"HOME": str(self.home), "AWS_EC2_METADATA_DISABLED": "true"}
-        done = subprocess.run([HERE / "conformance.py", *flags], env=tools | variables, capture_output=True, text=True)
+        done = subprocess.run([COMMAND, *flags], env=tools | variables, capture_output=True, text=True)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 

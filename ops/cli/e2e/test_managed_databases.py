@@ -20,7 +20,8 @@ def create_certificate(home):
 
 
 class PostgresServer(Postgres):
-    USERS = f"""CREATE ROLE holdfast LOGIN CREATEROLE PASSWORD '{PASSWORD}'; GRANT pg_signal_backend TO holdfast; SET ROLE holdfast;
+    USERS = f"""CREATE ROLE holdfast LOGIN CREATEROLE PASSWORD '{PASSWORD}'; GRANT pg_signal_backend TO holdfast;
+        SET ROLE holdfast;
         CREATE ROLE app LOGIN PASSWORD '{PASSWORD}'; CREATE ROLE bystander LOGIN PASSWORD '{PASSWORD}'; CREATE ROLE readers;
         GRANT readers TO holdfast"""
     SLEEPERS = "SELECT usename FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep%'"
@@ -90,7 +91,9 @@ class Replicas(ReplicatedCase):
     def test_sessions_end_on_a_listed_replica_and_an_unlisted_one_is_reported(self):
         self.fails(2, "--verify-ca", f"{self.connect} --address $PRIMARY --remote-ca ca.pem")
         self.fails(2, "untrusted CA", f"{self.connect} --address $PRIMARY --remote-ca {self.replica.home}/ca.pem --verify-ca")
-        self.fails(0, "1 replica that the connection does not list", f"{self.connect} --address $PRIMARY --remote-ca ca.pem --verify-ca")
+        self.fails(
+            0, "1 replica that the connection does not list", f"{self.connect} --address $PRIMARY --remote-ca ca.pem --verify-ca"
+        )
         self.sh("holdfast rotate schedule $APP/db --every daily --connection $APP --strategy immediate")
         thief, bystander = self.session("app"), self.session("bystander")
         self.rotate()
