@@ -127,6 +127,15 @@ class Administration(Case):
         self.fails(DENIED, "reset the credentials", f"by ben change approve {change}")
         self.sh(f"holdfast {confirm}; by ben change approve {change}")
 
+    def test_the_vault_api_shows_the_policies_that_a_role_was_granted(self):
+        role = {"role_type": "jwt", "user_claim": "sub", "bound_audiences": "a", "bound_subject": "a", "token_policies": "access"}
+        key = self.sh("openssl ecparam -name prime256v1 -genkey -noout | openssl pkey -pubout")
+        request(self.cluster, "POST", "/v1/sys/auth/ci", {"type": "jwt"})
+        request(self.cluster, "POST", "/v1/auth/ci/config", {"jwt_validation_pubkeys": [key], "bound_issuer": "https://127.0.0.1"})
+        request(self.cluster, "POST", "/v1/auth/ci/role/job", role)
+        self.sh("holdfast policy grant $APP --to issuer/ci.job")
+        self.assertEqual(request(self.cluster, "GET", "/v1/auth/ci/role/job")["data"]["token_policies"], ["access", self.app])
+
     def test_resending_an_invitation_is_a_reset_only_if_someone_else_does_it(self):
         self.administrators()
         self.sh("by ada user invite $APP --policy access")

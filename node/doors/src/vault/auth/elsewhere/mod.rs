@@ -225,7 +225,11 @@ async fn one(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Resul
     mount.check_own(vault, &role.identity())?;
     match role.call.verb {
         Verb::Read => {
-            let said = role.said().await?.ok_or_else(Refusal::missing)?;
+            let mut said = role.said().await?.ok_or_else(Refusal::missing)?;
+            // A client that writes back what it has read must neither drop a granted policy nor bring back an expired one.
+            if let Some(given) = role.given() {
+                said = as_given(call, said, &given)?;
+            }
             let whole = role.call.with_body(said.clone());
             let mut shown = show_role(&whole)?;
             token_settings::show_limits(&mut shown, &role.vault.shelved(ROLES, &role.kept_at()).unwrap_or_default());
@@ -313,8 +317,8 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
         return Err(Refusal::mismatched());
     }
     let warning = warning.into_iter().chain(role.put(&whole, wanted).await?);
-    let cut = "policies or networks that were set for this role earlier are not applied, because they never took effect: set them \
-         again";
+    let cut = "the role keeps its current policies and networks; those that were written here earlier never took effect, or have \
+         been changed since";
     let cut = (is_cut && !is_other).then(|| cut.to_owned());
     let warnings: Vec<String> = warning.chain(cut).collect();
     if warnings.is_empty() { written(call) } else { Ok(Answer::done(warnings)) }
