@@ -217,7 +217,12 @@ impl<'a> Mount<'a> {
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
-    let logins = vault.logins_above(rest);
+    let mut logins = vault.logins_above(rest);
+    // Behind a load balancer, the mount may have been created a moment ago through another node.
+    if mount_of(&logins, rest).is_none() && !vault.is_stranger(call) {
+        vault.catch_up(call).await;
+        logins = vault.logins_above(rest);
+    }
     let unknown = || Refusal::unsupported(format!("no handler for route \"auth/{rest}\". route entry not found."));
     let (mount, rest) = mount_of(&logins, rest).ok_or_else(unknown)?;
     let answer = match mount.kind {
