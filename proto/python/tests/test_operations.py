@@ -102,6 +102,12 @@ def test_a_backup_restores_a_secret_or_an_environment(connect):
     assert client.backups.prune(timedelta(days=1)) == []
 
 
+def test_health_of_each_member(connect):
+    client = connect()
+    members = client.members()
+    assert members and [client.health(node).node_id for node in members] == members
+
+
 def test_health_lists_indicators(connect):
     health = connect().health()
     assert health.ready and {"quorum", "keys", "rotation"} <= {indicator.name for indicator in health.indicators}

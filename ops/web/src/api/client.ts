@@ -82,6 +82,8 @@ interface Options {
   ifVersion?: number;
   /** The request changes nothing, so its caller shows any warnings. */
   isPreview?: boolean;
+  /** The member that must handle the request. It is not retried: the caller shows that the node does not answer. */
+  node?: number;
 }
 
 /** Sends a request to this node. It is retried with one idempotency key while the cluster is unavailable. */
@@ -91,6 +93,7 @@ export async function request(method: string, url: string, options: Options = {}
   const granted = !options.asSelf && !options.isLogin && !options.token && grant.get();
   const headers = new Headers(options.isLogin ? {} : granted ? GRANT_HEADER : UI_HEADER);
   if (options.token) headers.set("authorization", `Bearer ${options.token}`);
+  if (options.node) headers.set("holdfast-node", String(options.node));
   if (options.ifVersion === 0) headers.set("if-none-match", "*");
   if (options.ifVersion) headers.set("if-match", `"${options.ifVersion}"`);
   if (method !== "GET") headers.set("idempotency-key", crypto.randomUUID());
@@ -106,7 +109,7 @@ export async function request(method: string, url: string, options: Options = {}
     const isTransient = [0, 502, 503, 504].includes(status) && problem.reason !== "sealed";
     mayBeApplied ||= method !== "GET" && (problem.outcome === "unknown" || (isTransient && !problem.reason));
     const delay = RETRY_DELAYS_MS[attempt];
-    if (!isTransient || options.isLogin || delay === undefined) {
+    if (!isTransient || options.isLogin || options.node || delay === undefined) {
       if (status === 401 && granted) [grant, heldGrant].forEach((store) => store.set(null));
       else if (status === 401 && !options.token && !options.isLogin) rejections.set(rejections.get() + 1);
       throw new ApiError(status, isTransient && mayBeApplied && !options.isLogin ? { ...problem, outcome: "unknown" } : problem);

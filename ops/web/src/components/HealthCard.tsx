@@ -1,4 +1,5 @@
 import { get } from "../api/client";
+import { healthOfMembers, type NodeHealth } from "../api/nodes";
 import type { Health } from "../api/types";
 import { count } from "../lib/format";
 import { useQuery } from "../lib/hooks";
@@ -27,9 +28,19 @@ function Indicators({ indicators }: Pick<Health, "indicators">) {
   );
 }
 
+/** One line for another member that refuses requests or fails a check. */
+function problems({ node, health }: NodeHealth): Health["indicators"] {
+  if (health?.ready && health.status !== "fail") return [];
+  const causes = health?.indicators.filter(({ status }) => status !== "pass").map(({ says }) => says);
+  return [{ name: `node ${node}`, status: "fail", says: causes?.join("; ") ?? "is sealed or cannot be reached" }];
+}
+
 export function HealthCard() {
   const health = useQuery<Health>("/cluster/health", get, 15_000);
-  const indicators = health.data?.indicators.toSorted((a, b) => ORDER.indexOf(a.status) - ORDER.indexOf(b.status)) ?? [];
+  const members = useQuery("health of members", healthOfMembers, 15_000);
+  const others = members.data?.filter(({ node }) => node !== health.data?.node_id).flatMap(problems) ?? [];
+  const all = [...others, ...(health.data?.indicators ?? [])];
+  const indicators = all.toSorted((a, b) => ORDER.indexOf(a.status) - ORDER.indexOf(b.status));
   const shown = Math.max(SHOWN_AT_LEAST, indicators.filter(({ status }) => status !== "pass").length);
   return (
     <Card

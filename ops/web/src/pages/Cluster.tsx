@@ -1,4 +1,5 @@
-import { api, change } from "../api/client";
+import { api, change, get } from "../api/client";
+import { getFrom } from "../api/nodes";
 import { reloadViewer, useViewer } from "../api/session";
 import { DialogButton, FormDialog } from "../components/Dialog";
 import { Field, type FormValues } from "../components/Form";
@@ -27,6 +28,7 @@ interface Member {
 interface Status {
   cluster_id: string;
   node_id: number;
+  leader_id: number;
   term: number;
   seq: number;
   version: string;
@@ -51,8 +53,16 @@ function Replication({ lag, lag_ms, silent_ms, standby, in_sync }: Member) {
   return in_sync ? <>in sync, {number(lag_ms)} ms behind</> : <Badge tone="bad">{`${duration(lag_ms)} behind`}</Badge>;
 }
 
+/** Only the leader knows which members are behind or silent. */
+async function loadStatus(path: string): Promise<Status> {
+  const status = await get<Status>(path);
+  if ([0, status.node_id].includes(status.leader_id)) return status;
+  const { members } = await getFrom<Status>(status.leader_id, path).catch(() => status);
+  return { ...status, members };
+}
+
 function Members() {
-  const query = useQuery<Status>("/cluster");
+  const query = useQuery("/cluster", loadStatus);
   return (
     <Card title="Members">
       <Loaded query={query}>

@@ -179,6 +179,7 @@ class Client(_BaseClient):
     list = blocking(Secrets.list)
     paths = blocking(Secrets.paths)
     health = blocking(Secrets.health)
+    members = blocking(Secrets.members)
     request = blocking(Secrets.request)
     watch = blocking_iterator(Secrets.watch)
 
@@ -340,6 +341,7 @@ class AsyncClient(_BaseClient):
     list = awaitable(Secrets.list)
     paths = awaitable(Secrets.paths)
     health = awaitable(Secrets.health)
+    members = awaitable(Secrets.members)
     request = awaitable(Secrets.request)
     watch = async_iterator(Secrets.watch)
 

@@ -77,6 +77,19 @@ class Transport:
                 _log.warning("%s", warning)
         return answer
 
+    async def get_from(self, member: int, target: str) -> Json:
+        """The answer of one member. Whichever node receives the request forwards it."""
+
+        async def exchange(request: Request, node: int) -> Json:
+            request.headers["holdfast-node"] = str(member)
+            return await self._exchange(request, node)
+
+        answer = await self._authenticated(exchange, "GET", target, None, self.timeout, None)
+        if answer["node_id"] != member:
+            text = f"node {answer['node_id']} runs an older release, and answered instead of node {member}"
+            raise BackendUnavailableError(text, reason="unavailable")
+        return answer
+
     async def post_as(self, target: str, body: Json, token: str | None) -> Json:
         """Sends the given token, or none, instead of the client's own."""
         return await self._call_as("POST", target, body, token)

@@ -167,9 +167,14 @@ class Secrets:
                 self.cache.invalidate(None if change.change == "move" else change.path, change.index)
                 yield change
 
-    async def health(self) -> Health:
-        """The health of a node."""
-        answer = await self.transport.call("GET", "/cluster/health")
+    async def members(self) -> builtins.list[int]:
+        """The node ids of all members, also while the cluster is sealed or has no quorum."""
+        return (await self.transport.call("GET", "/seal/members"))["member_ids"]
+
+    async def health(self, node: int | None = None) -> Health:
+        """The health of one of the `members`, or of whichever node answers."""
+        target = "/cluster/health"
+        answer = await (self.transport.call("GET", target) if node is None else self.transport.get_from(node, target))
         return parse(Health, answer, indicators=[parse(Indicator, one, message=one["says"]) for one in answer["indicators"]])
 
     async def request(
