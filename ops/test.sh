@@ -75,6 +75,7 @@ phase_drills() {
     cluster-tests/drills/chaos-smoke.sh 20s regions
     HOLDFAST_VISITS=131 logged cluster-tests/journeys/run.sh -k ten_years
     HOLDFAST_INSTALL_KILLS=3 logged cluster-tests/journeys/run.sh -k killed_again
+    HOLDFAST_DRILLS=1 logged cluster-tests/journeys/run.sh -k one_address
 }
 phase_stores() { logged cluster-tests/drills/stores.sh; }
 phase_policies() { cluster-tests/drills/vault-policies.sh 10000 1; }

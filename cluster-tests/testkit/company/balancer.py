@@ -21,13 +21,14 @@ defaults
 listen holdfast
     bind 127.0.0.1:{port} ssl crt {certificate} alpn h2,http/1.1
     balance roundrobin
+    option allbackups
     option httpchk GET /health/ready
     default-server ssl ca-file {node_ca} alpn h2 check check-alpn http/1.1 inter 2s fastinter 500ms downinter 200ms
 """
 
 
 class Balancer(Server):
-    """Terminates TLS with the company's certificate, and sends each request to the next node that is ready."""
+    """Terminates TLS with the company's certificate, and sends each request to the next node that is ready, or else to any."""
 
     kind = "haproxy"
     needs = ("haproxy",)
@@ -42,6 +43,7 @@ class Balancer(Server):
         """Starts, or starts again, in front of these nodes."""
         config = CONFIG.format(port=self.port, certificate=self.certificates.certificate, node_ca=cluster.ca_file)
         servers = [f"    server node{node} {cluster.address(node)}\n" for node in cluster.ids]
+        servers += [f"    server node{node}-unready {cluster.address(node)} backup no-check\n" for node in cluster.ids]
         (self.home / "haproxy.cfg").write_text(config + "".join(servers))
         self.crash()
         self.start()
