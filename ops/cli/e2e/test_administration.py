@@ -131,7 +131,9 @@ class Administration(Case):
         role = {"role_type": "jwt", "user_claim": "sub", "bound_audiences": "a", "bound_subject": "a", "token_policies": "access"}
         key = self.sh("openssl ecparam -name prime256v1 -genkey -noout | openssl pkey -pubout")
         request(self.cluster, "POST", "/v1/sys/auth/ci", {"type": "jwt"})
-        request(self.cluster, "POST", "/v1/auth/ci/config", {"jwt_validation_pubkeys": [key], "bound_issuer": "https://127.0.0.1"})
+        request(
+            self.cluster, "POST", "/v1/auth/ci/config", {"jwt_validation_pubkeys": [key], "bound_issuer": "https://127.0.0.1"}
+        )
         request(self.cluster, "POST", "/v1/auth/ci/role/job", role)
         self.sh("holdfast policy grant $APP --to issuer/ci.job")
         self.assertEqual(request(self.cluster, "GET", "/v1/auth/ci/role/job")["data"]["token_policies"], ["access", self.app])
