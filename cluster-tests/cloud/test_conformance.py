@@ -49,7 +49,8 @@ class Conformance(unittest.TestCase):
         options = [f"--store-option={name}={facts[name]}" for name in ("endpoint", "region") if name in facts]
         output = self.run_command(code, "--store", kind, *options, self.credential(server))
         prefix = re.search(r"starts with (\S+)", output)[1]
-        written = {entry.name for entry in server.traffic.entries if entry.access == "write"}
+        # The permission check sends an invalid request without a name.
+        written = {entry.name for entry in server.traffic.entries if entry.access == "write" and entry.name}
         self.assertTrue(written and all(name.startswith(prefix) for name in written), written)
         left = {name: service.versions(name) for name in service.names() if service.current(name) is not None}
         self.assertEqual(left, {name: [b"theirs"] for name in FOREIGN})
