@@ -2,6 +2,7 @@
 
 from command_support import CommandCase
 from harness import shared_cluster
+from testkit import Terminal
 
 ANA, BEN = "holdfast --token-file ana", "holdfast --token-file ben"
 
@@ -26,13 +27,13 @@ class Propose(CommandCase):
         self.sh(f"{ANA} change require pay")
         for command, expected in [
             ("put pay/login user=@value old=@value", "put pay/login"),
-            ("put pay/login new=@value --patch --remove old", "put pay/login"),
+            ("put pay/login new=@value --patch --remove old", "patch pay/login"),
             ("import new.env --prefix pay/ --skip-existing", "put pay/A"),
             ("secret create --name pay/B --value - < value", "put pay/B"),
             ("edit pay/B", "put pay/B"),
             ("rollback pay/B 1", "rollback pay/B"),
             ("secret metadata pay/B --ttl 30d", "metadata pay/B"),
-            ("copy pay/login pay/copy", "put pay/copy"),
+            ("copy pay/login pay/copy", "copy pay/copy"),
             ("mv pay/copy pay/moved", "move pay/copy"),
             ("rm pay/A pay/B --yes", "delete pay/A, delete pay/B"),
             ("undelete -r pay/", "undelete pay/A, undelete pay/B"),
@@ -48,6 +49,12 @@ class Propose(CommandCase):
                 self.assertEqual((items, request["reason"]), (expected, "OPS-7"))
                 self.apply(request)
         self.assertEqual(self.json("holdfast get pay/moved")["value"], {"user": "planted-one", "new": "planted-one"})
+
+        with Terminal(f"VISUAL='sed -i s/planted/edited/' exec {ANA} edit pay/A", self.home, self.variables) as terminal:
+            terminal.answer("(p)ropose it", "p")
+            terminal.finish()
+        self.apply(*self.json(f"{ANA} change list --open")["requests"])
+        self.assertEqual(self.sh("holdfast get pay/A"), "edited-a")
 
         first, stale = (self.json(f"{ANA} put pay/A --generate 20 --propose") for _ in range(2))
         self.assertEqual([item["id"] for item in self.json(f"{BEN} approvals --mine")["items"]], [first["id"], stale["id"]])

@@ -47,3 +47,4 @@ def test_a_protected_folder_changes_only_through_approved_requests(connect, root
     assert ben.reject(weaker.id, "no").rejection_reason == "no"
     assert ana.changes.cancel(ana.changes.propose_rule_removal("pay/").id).rule_after is None
     assert ben.list(open_only=True) == []
+    assert ben.cancel(ben.propose_grant([policy("list")], ttl=3600).id).kind == "grant"

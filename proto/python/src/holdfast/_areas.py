@@ -222,6 +222,7 @@ class Changes(Wrapper[AsyncChanges]):
     require = blocking(AsyncChanges.require)
     propose_rule = blocking(AsyncChanges.propose_rule)
     propose_rule_removal = blocking(AsyncChanges.propose_rule_removal)
+    propose_grant = blocking(AsyncChanges.propose_grant)
     rules = blocking(AsyncChanges.rules)
 
 

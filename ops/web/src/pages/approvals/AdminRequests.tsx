@@ -12,7 +12,7 @@ interface Props {
   managesOthers: boolean;
 }
 
-function GrantDialog({ user, managesOthers }: Props) {
+function GrantDialog({ managesOthers }: Props) {
   const [isDelegation, setDelegation] = useState(false);
   function submit(form: FormValues) {
     const grant = { grantee: form.text("grantee"), policies: form.list("policies") };
@@ -22,13 +22,9 @@ function GrantDialog({ user, managesOthers }: Props) {
   return (
     <FormDialog title="Request policies" submit="Request approval" onSubmit={submit}>
       <Field label="Policies" name="policies" required hint="Separate names with commas." />
-      <Field
-        label="For"
-        name="grantee"
-        initial={user && `user/${user}`}
-        required
-        hint="Such as user/ana, entity/ana, group/payments or machine/billing."
-      />
+      {managesOthers && (
+        <Field label="For" name="grantee" hint="Such as user/ana, group/payments or machine/billing. Empty means you." />
+      )}
       {managesOthers && (
         <Checkbox checked={isDelegation} onChange={setDelegation}>
           Let me create it and issue its credentials, for one day

@@ -10,7 +10,7 @@ from .._change_models import ChangeItem, ChangeRequest, ChangeRule
 from .._models import parse
 from .._secret import Value, encode
 from .._transport import Transport
-from .._wire import Json
+from .._wire import Duration, Json
 
 
 class AsyncChanges:
@@ -89,13 +89,24 @@ class AsyncChanges:
         answer = await self._transport.call("POST", self._transport.route("change-rules"), _rule(folder, approvals, exceptions))
         return parse(ChangeRule, answer["rule"])
 
-    async def propose_rule(self, folder: str, *, approvals: int, exceptions: Iterable[str] = (), reason: str = "") -> ChangeRequest:
+    async def propose_rule(
+        self, folder: str, *, approvals: int, exceptions: Iterable[str] = (), reason: str = ""
+    ) -> ChangeRequest:
         """Requests to replace the rule of a folder."""
         return await self._propose({"rule": _rule(folder, approvals, exceptions)}, reason)
 
     async def propose_rule_removal(self, folder: str, *, reason: str = "") -> ChangeRequest:
         """Requests to remove the rule of a folder."""
         return await self._propose({"rule": {"folder": folder, "remove": True}}, reason)
+
+    async def propose_grant(
+        self, policies: Iterable[str], *, to: str = "", ttl: Duration | None = None, reason: str = ""
+    ) -> ChangeRequest:
+        """Requests policies for the caller, or for a grantee such as `machine/billing`. They are removed again after `ttl`."""
+        grant = {"grantee": to, "policies": _wire.strings(policies, "policies"), "ttl_ms": _wire.positive_ms(ttl, "ttl")}
+        return _request(
+            await self._transport.call("POST", "/changes", {"admin": {"grant": _wire.present(grant)}, "reason": reason})
+        )
 
     async def rules(self) -> builtins.list[ChangeRule]:
         """The rules of the client's environment."""
