@@ -104,6 +104,7 @@ def test_every_command_is_covered():
     assert set(commands) - {command.rpartition(" ")[0] for command in commands} == COVERED
 
 
+@long
 @covers(cluster="status, health, raft-snapshot")
 def test_each_node_is_reached_by_its_id(olga):
     olga.sees("cluster health", "ready", {1: True, 2: True, 3: True})
