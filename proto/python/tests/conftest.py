@@ -8,6 +8,8 @@ import threading
 import uuid
 
 import pytest
+from drills.stores.fakes.server import Server
+from drills.stores.fakes.workloads import Workloads
 from testkit import BIN, Cluster
 
 import holdfast
@@ -102,6 +104,35 @@ def cli():
         return done
 
     return run
+
+
+@pytest.fixture(scope="session")
+def cloud_server():
+    with Server(Workloads()) as server:
+        yield server
+    assert not server.crashes
+
+
+@pytest.fixture
+def clouds(cloud_server, monkeypatch, tmp_path):
+    """The fake clouds. Every address that a credential chain could fall back to is theirs."""
+    for name in list(os.environ):
+        if name.startswith(("AWS_", "AZURE_", "BOTO_", "GCE_", "GOOGLE_", "IDENTITY_", "VAULT_")) or name.lower().endswith(
+            "_proxy"
+        ):
+            monkeypatch.delenv(name)
+    for name in (
+        "AWS_ENDPOINT_URL",
+        "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+        "AZURE_AUTHORITY_HOST",
+        "AZURE_POD_IDENTITY_AUTHORITY_HOST",
+    ):
+        monkeypatch.setenv(name, cloud_server.url)
+    monkeypatch.setenv("GCE_METADATA_HOST", cloud_server.url.removeprefix("http://"))
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("BOTO_CONFIG", os.devnull)
+    cloud_server.service.reset()
+    return cloud_server.service
 
 
 @pytest.fixture

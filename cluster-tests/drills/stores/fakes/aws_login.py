@@ -51,7 +51,7 @@ def sts_error(code: str, message: str, status: int = 403) -> Refusal:
     return Refusal(Response(status, body.encode(), {"Content-Type": "text/xml"}))
 
 
-def authenticate(store: Service, request: Request, service: str) -> str:
+def authenticate(store: Service, request: Request, service: str, region: str = REGION) -> str:
     """Verifies the signature, and returns the caller's account."""
 
     def refuse(code: str, sts_code: str, message: str) -> Refusal:
@@ -69,8 +69,8 @@ def authenticate(store: Service, request: Request, service: str) -> str:
         raise refuse("ExpiredTokenException", "ExpiredToken", "The security token included in the request is expired")
     required = {"host"} | {name.lower() for name in request.headers if name.lower().startswith("x-amz-")}
     problem = None
-    if scope != f"{date[:8]}/{REGION}/{service}/aws4_request":
-        problem = f"Credential should be scoped to the date, to {REGION} and to {service}."
+    if scope != f"{date[:8]}/{region}/{service}/aws4_request":
+        problem = f"Credential should be scoped to the date, to {region} and to {service}."
     elif abs(calendar.timegm(time.strptime(date, "%Y%m%dT%H%M%SZ")) - time.time()) > MAX_SKEW_SECONDS:
         problem = "Signature expired."
     elif missing := required - {"x-amz-user-agent"} - set(signed.split(";")):

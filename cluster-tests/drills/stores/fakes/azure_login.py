@@ -40,9 +40,9 @@ def error(code: str, description: str, status: int = 400) -> Response:
     return reply({"error": code, "error_description": description}, status)
 
 
-def login(store: Service, request: Request, name: str) -> Response:
+def login(store: Service, request: Request, name: str, resource: str = RESOURCE) -> Response:
     if name in ("InstanceIdentity", "AppServiceIdentity"):
-        return managed_identity(store, request, name == "InstanceIdentity")
+        return managed_identity(store, request, name == "InstanceIdentity", resource)
     if request.path.split("/")[1] != TENANT:
         return error("invalid_request", "AADSTS90002: Tenant not found.")
     if name == "OpenIdConfiguration":
@@ -54,7 +54,7 @@ def login(store: Service, request: Request, name: str) -> Response:
         return error("invalid_request", "AADSTS900144: The request body must contain the parameter 'grant_type'.")
     if form.get("client_id") != CLIENT_ID:
         return error("unauthorized_client", "AADSTS700016: The application was not found in the directory.")
-    if form.get("scope") != f"{RESOURCE}/.default":
+    if form.get("scope") != f"{resource}/.default":
         return error("invalid_scope", "AADSTS1002012: The provided value for scope is not valid.")
     if "client_assertion" in form:
         if (form.get("client_assertion_type"), form["client_assertion"].strip()) != (ASSERTION_TYPE, FEDERATED_TOKEN):
@@ -64,14 +64,14 @@ def login(store: Service, request: Request, name: str) -> Response:
     return reply({"token_type": "Bearer", "expires_in": TOKEN_SECONDS - 1, "access_token": store.issue_token()})
 
 
-def managed_identity(store: Service, request: Request, is_instance: bool) -> Response:
+def managed_identity(store: Service, request: Request, is_instance: bool, resource: str) -> Response:
     header, value, version = ("Metadata", "true", "2018-02-01")
     if not is_instance:
         header, value, version = ("X-IDENTITY-HEADER", IDENTITY_HEADER, "2019-08-01")
     query = request.query
     if request.method != "GET" or request.header(header) != value:
         return error("invalid_request", f"Required header {header} not specified")
-    if query.get("api-version") != version or query.get("resource", "").rstrip("/") != RESOURCE:
+    if query.get("api-version") != version or query.get("resource", "").rstrip("/") != resource:
         return error("invalid_request", "Invalid api-version or resource")
     if query.get("client_id", CLIENT_ID) != CLIENT_ID:
         return error("invalid_request", "Identity not found")
@@ -80,4 +80,4 @@ def managed_identity(store: Service, request: Request, is_instance: bool) -> Res
         "expires_on": str(int(time.time()) + TOKEN_SECONDS),
         **({"expires_in": str(TOKEN_SECONDS)} if is_instance else {}),
     }
-    return reply({"access_token": store.issue_token(), "token_type": "Bearer", "resource": RESOURCE, **lifetime})
+    return reply({"access_token": store.issue_token(), "token_type": "Bearer", "resource": resource, **lifetime})

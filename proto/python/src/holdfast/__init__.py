@@ -10,7 +10,7 @@ with holdfast.Client() as client:
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from ._auth import CertificateLogin, JwtLogin, KubernetesLogin, Login, MachineLogin, PasswordLogin
+from ._auth import CertificateLogin, CloudLogin, JwtLogin, KubernetesLogin, Login, MachineLogin, PasswordLogin
 from ._client import AsyncClient, Client
 from ._errors import (
     AccessDeniedError,
@@ -141,6 +141,7 @@ __all__ = [
     "ChangeRule",
     "Checkpoint",
     "Client",
+    "CloudLogin",
     "Coverage",
     "CoverageGap",
     "Deployment",

@@ -4,8 +4,9 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TypeAlias
+from typing import Literal, TypeAlias
 
+from ._cloud_identity import identity_token
 from ._files import read_text
 
 # A credential is text, a file that contains it, or a function that returns it. The last two are read again for each login.
@@ -73,6 +74,21 @@ class KubernetesLogin(Login):
 
     def request(self) -> tuple[str, dict[str, str]]:
         return JwtLogin(self.issuer, read_text(self.token_file, "service account token")).request()
+
+
+@dataclass(frozen=True)
+class CloudLogin(Login):
+    """The workload's identity in its cloud, for an issuer of `holdfast issuer put --cloud`. Each login asks for a new token.
+
+    `audience` is the issuer's: Azure needs one, and elsewhere it defaults to `holdfast`. AWS needs `holdfast-sdk[aws]`.
+    """
+
+    issuer: str
+    cloud: Literal["aws", "azure", "gcp"]
+    audience: str | None = None
+
+    def request(self) -> tuple[str, dict[str, str]]:
+        return JwtLogin(self.issuer, identity_token(self.cloud, self.audience)).request()
 
 
 def read_credential(credential: Credential) -> str:
