@@ -22,7 +22,7 @@ mod version_id;
 
 use std::sync::Arc;
 
-use proto_cloud::{context, denial, http, token_cache};
+use proto_cloud::{context, http, token_cache};
 
 pub(crate) use aws::iam;
 pub use aws::kms::KmsClient;

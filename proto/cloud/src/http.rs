@@ -1,5 +1,7 @@
 //! HTTP for all stores: timeouts, bounded responses, no redirects, and the failures that mean the same everywhere.
 
+pub mod denial;
+
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
@@ -139,7 +141,7 @@ impl Response {
             200..=299 if is_api || self.status == 204 => return Ok(self.body),
             200..=299 => self.error(self.lost, "did not answer with JSON. Check the endpoint"),
             401 => self.error(ErrorKind::Unauthenticated, "refused the login. Check the store's credential"),
-            403 => super::denial::classify(&self),
+            403 => denial::classify(&self),
             413 => self.error(ErrorKind::Invalid, "refused the value as too large"),
             _ if is_api && (self.status != 404 || self.body["__type"].is_string()) => {
                 self.error(ErrorKind::Invalid, "refused the request")

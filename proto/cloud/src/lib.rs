@@ -15,8 +15,6 @@ pub mod azure;
 pub mod context;
 #[doc(hidden)]
 pub mod credential;
-#[doc(hidden)]
-pub mod denial;
 mod error;
 #[doc(hidden)]
 pub mod gcp;

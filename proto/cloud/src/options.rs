@@ -5,8 +5,6 @@ use std::net::IpAddr;
 
 use reqwest::Url;
 
-use crate::aws::partition::Partition;
-
 /// Validated options, by the names of the flags of `holdfast store put`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options(pub BTreeMap<String, String>);
@@ -18,11 +16,6 @@ impl Options {
 
     pub fn option(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
-    }
-
-    pub fn aws_address(&self, service: &str) -> String {
-        let region = self.option("region").unwrap_or_default();
-        format!("https://{service}.{region}.{}", Partition::of(region).dns_suffix)
     }
 
     /// Where logins go, if not to the cloud's own service. An emulator on this machine serves its logins too.

@@ -50,7 +50,7 @@ impl BearerSession {
         for Probe { permission, method, url, body, is_conclusive } in probes {
             let response = self.send(method, &url, body.as_ref()).await?;
             match response.status {
-                403 => match super::denial::classify(&response) {
+                403 => match http::denial::classify(&response) {
                     error if error.kind == super::ErrorKind::Blocked => return Err(error),
                     error if error.kind == super::ErrorKind::Denied => {
                         permissions.deny(permission.to_owned(), response.explanation())

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use proto_cloud::aws::partition::service_address;
 use proto_cloud::options::{Options, is_identifier, is_loopback};
 use reqwest::{Certificate, Url};
 
@@ -63,7 +64,7 @@ impl StoreSettings {
     pub fn address(&self) -> String {
         match (self.option("endpoint"), self.kind, self.option("region")) {
             (Some(endpoint), ..) => endpoint.to_owned(),
-            (None, StoreKind::Aws, _) => self.options.aws_address("secretsmanager"),
+            (None, StoreKind::Aws, region) => service_address("secretsmanager", region.unwrap_or_default()),
             (None, _, Some(region)) => format!("https://secretmanager.{region}.rep.googleapis.com"),
             (None, _, None) => "https://secretmanager.googleapis.com".to_owned(),
         }

@@ -7,7 +7,7 @@ pub use reply::CallerIdentity;
 pub use request::SignedRequest;
 
 use super::key_sets::{KeySets, body};
-use proto_cloud::aws::partition::Partition;
+use proto_cloud::aws::partition::{Partition, service_address};
 use serde_json::{Map, Value};
 
 /// The setting of a mount with the value that callers must sign.
@@ -47,7 +47,7 @@ impl Sts {
     #[must_use]
     pub fn url(&self, region: &str) -> String {
         if self.endpoint == GLOBAL_ENDPOINT {
-            return format!("https://sts.{region}.{}/", Partition::of(region).dns_suffix);
+            return format!("{}/", service_address("sts", region));
         }
         format!("{}/", self.endpoint.replace("{region}", region))
     }

@@ -2,6 +2,7 @@
 
 use zeroize::Zeroizing;
 
+use super::partition::service_address;
 use super::shared_file::{self, Values};
 use crate::context::{Node, read_token_file};
 use crate::{Options, StoreError};
@@ -79,7 +80,7 @@ impl Config {
         // In GovCloud, the ordinary address of STS is its FIPS endpoint.
         let is_gov_sts = service == "sts" && settings.option("region").is_some_and(|region| region.starts_with("us-gov-"));
         let suffix = if self.is_on("use_fips_endpoint") && (is_dual_stack || !is_gov_sts) { "-fips" } else { "" };
-        let address = settings.aws_address(&format!("{service}{suffix}"));
+        let address = service_address(&format!("{service}{suffix}"), settings.option("region").unwrap_or_default());
         let dual_stack = DUAL_STACK.iter().find_map(|(domain, dual)| Some(format!("{}{dual}", address.strip_suffix(domain)?)));
         dual_stack.filter(|_| is_dual_stack).unwrap_or(address)
     }

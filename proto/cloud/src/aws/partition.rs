@@ -24,3 +24,8 @@ impl Partition {
         Partition { name, dns_suffix }
     }
 }
+
+/// The public endpoint of a service in a region.
+pub fn service_address(service: &str, region: &str) -> String {
+    format!("https://{service}.{region}.{}", Partition::of(region).dns_suffix)
+}

@@ -2,8 +2,8 @@
 //!
 //! AWS and Vault have one code for all of these. The sync tells them apart by what else the store denies.
 
-use super::http::{Response, items};
-use super::{ErrorKind, StoreError};
+use super::{Response, items};
+use crate::{ErrorKind, StoreError};
 
 /// Key Vault's inner error codes for its firewall, and for disabled public network access.
 const AZURE_STORE_CODES: &[&str] = &["ForbiddenByFirewall", "ForbiddenByConnection"];
