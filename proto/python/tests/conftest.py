@@ -10,7 +10,7 @@ import uuid
 import pytest
 from drills.stores.fakes.server import Server
 from drills.stores.fakes.workloads import Workloads
-from testkit import BIN, Cluster
+from testkit import BIN, REPOSITORY, Cluster
 
 import holdfast
 from issuer import Issuer
@@ -130,6 +130,9 @@ def clouds(cloud_server, monkeypatch, tmp_path):
         monkeypatch.setenv(name, cloud_server.url)
     monkeypatch.setenv("GCE_METADATA_HOST", cloud_server.url.removeprefix("http://"))
     monkeypatch.setenv("HOME", str(tmp_path))
+    # Loading the system's CAs would take most of each login's time.
+    monkeypatch.setenv("SSL_CERT_FILE", str(REPOSITORY / "cluster-tests/testkit/trust-store.crt"))
+    monkeypatch.delenv("SSL_CERT_DIR", raising=False)
     monkeypatch.setenv("BOTO_CONFIG", os.devnull)
     cloud_server.service.reset()
     return cloud_server.service

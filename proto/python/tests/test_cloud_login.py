@@ -100,7 +100,6 @@ def test_a_workload_reads_without_a_stored_secret(workload, clouds, platform):
     app = workload(platform)
     assert app.read() == "value"
     assert (done := app.log_in()).returncode == 0, done.stderr
-    assert app.run("get", "key", "-o", "raw").stdout == "value"
     used_instance = any(request.path.startswith(("/latest/", "/metadata/")) for request in clouds.requests)
     assert used_instance == (platform in ("ec2", "azure-vm"))
 

@@ -14,6 +14,7 @@ from drills.stores.fakes.aws_login import ACCOUNT, OTHER_ACCOUNT, SECRET_KEYS, S
 from drills.stores.fakes.service import Response
 from drills.stores.fakes.workloads import ROLE, SESSION
 from hvac.exceptions import Forbidden, InvalidRequest, VaultDown
+from testkit import Cluster
 
 import holdfast
 
@@ -53,6 +54,13 @@ class Mount:
             "iam_request_body": encoded(form),
         }
         return self.app.login(f"/v1/auth/{self.path}/login", json={**body, **fields})["auth"]
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """These tests would use up the shared node's budget of refused logins."""
+    with Cluster(1, home=tmp_path_factory.mktemp("aws")) as cluster:
+        yield cluster
 
 
 @pytest.fixture
@@ -100,7 +108,7 @@ def test_the_callers_own_claims_are_recorded_but_decide_nothing(mount, clouds, c
     entity = mount.log_in()["entity_id"]
     clouds.caller = SESSION.replace("i-0abc", mount.path + "-session")
     assert entity and mount.log_in()["entity_id"] == entity
-    assert mount.path + "-session" in cluster.run("audit", "query", "--operation", "login.jwt", "-o", "json")
+    assert mount.path + "-session" in cluster.run("audit", "query", "--operation", "login.jwt", "--detail", "-o", "json")
     for caller in ("sts::{}:assumed-role/intern/web", "iam::{}:user/web", "sts::{}:federated-user/web"):
         clouds.caller = "arn:aws:" + caller.format(ACCOUNT)
         with pytest.raises(InvalidRequest):
