@@ -232,7 +232,7 @@ impl Check<'_> {
     ) -> Result<(), Rejection> {
         let mut reached = self.desk.state.areas.changes.rules().filter(|rule| rule.environment == *environment && reaches(rule));
         let Some(rule) = reached.find(|rule| is_redirected || !rule.exceptions.contains(writer)) else { return Ok(()) };
-        let command = format!("`holdfast change require {} --except {writer} --propose`", rule.place());
+        let command = format!("`holdfast change require {} --exclude {writer} --propose`", rule.place());
         Err(if is_redirected {
             rule.refusal(
                 format!("changing where {writer} gets its values"),

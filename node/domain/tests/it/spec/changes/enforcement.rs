@@ -90,7 +90,7 @@ fn a_schedule_needs_its_exception_and_loses_it_when_it_is_deleted() {
     let set = |target| rotation::ask(rotation::put_schedule(rotation::schedule(target, When::Monthly)));
     let mut world = given([added("pay/key", 1), rotation::daily("pay/key"), done(protect("pay/", 1, &[]))]);
     for target in [Target::Folder("pay/eu/".into()), Target::Kind(SecretType::Password)] {
-        world = world.when("root", set(target)).then_fails_with("--except schedule:");
+        world = world.when("root", set(target)).then_fails_with("--exclude schedule:");
     }
     let own = || rotation::of("pay/key");
     let world = world.and(done(set(own()))).and(done(set(Target::Folder("other/".into()))));
@@ -118,7 +118,7 @@ fn a_store_writes_only_through_a_route_that_the_rule_names() {
     let world = given([stores::routes(), done(protect("", 1, &["route:named"])), done(stores::pull("rds/main"))]);
     assert_eq!(world.state.areas().changes.rules().next(), Some(&folder_rule("", 1, &["route:named", "route:rds"])));
     let world =
-        world.when("root", pull("other", "new/")).then_fails_with("--except route:other").and(done(pull("named", "new/")));
+        world.when("root", pull("other", "new/")).then_fails_with("--exclude route:other").and(done(pull("named", "new/")));
     world.and(done(stores::change("named", RouteAction::Delete))).when("root", pull("named", "new/")).then_fails_with(REFUSED);
 
     let Sample::Asked(keep_theirs) = matrix::samples::sample(Operation::RouteResolve) else { unreachable!() };
