@@ -28,6 +28,9 @@ class PublicCertificate(Case):
         line = f"openssl s_client -connect {self.cluster.address(1)} -CAfile {ca} -verify_return_error {host}"
         return self.attempt(line).returncode == 0
 
+    def posture(self):
+        return self.attempt("holdfast posture --all", HOLDFAST_ENV="").stdout
+
     def set_client_certificate(self, stem):
         config = self.cluster.config(1)
         config.write_text(config.read_text().replace("tls/client.", f"{stem}."))
@@ -45,7 +48,7 @@ class PublicCertificate(Case):
         until("it is presented", lambda: self.is_trusted("company.pem"), pause=0.3)
         self.assertTrue(self.is_trusted("company.pem", "secrets.example") and self.is_trusted("$KIT/ca.pem", "localhost"))
         self.sh("holdfast env list && holdfast env list --ca-file company.pem")
-        self.assertNotIn("certificate-public", self.attempt("holdfast posture --all").stdout)
+        self.assertNotIn("certificate-public", self.posture())
 
         invited = self.sh(f"{KIT} --add {node_flags([2])[0]} && holdfast cluster invite $KIT/node2 --out ticket 2>&1")
         self.assertNotIn("may reject", invited)
@@ -60,7 +63,7 @@ class PublicCertificate(Case):
         self.assertTrue(self.is_trusted("$KIT/ca.pem"))
 
         self.sh("openssl x509 -in site.pem -signkey site.key -days 0 -out next && mv next $TLS/public-certificate.pem")
-        until("posture lists it", lambda: "certificate-public" in self.attempt("holdfast posture --all").stdout, pause=0.5)
+        until("posture lists it", lambda: "certificate-public" in self.posture(), pause=0.5)
 
     def test_it_is_copied_to_added_read_and_restored_nodes(self):
         self.sh(f"{KIT} --renew {PUBLIC}")
