@@ -113,7 +113,7 @@ def test_the_callers_own_claims_are_recorded_but_decide_nothing(mount, clouds, c
         clouds.caller = "arn:aws:" + caller.format(ACCOUNT)
         with pytest.raises(InvalidRequest):
             mount.log_in_by_botocore(canonical_arn=CANONICAL, client_arn=SESSION)
-    assert "role/intern is not in" in cluster.run("audit", "query", "--operation", "login.failed", "-o", "json")
+    assert "role/intern is not in" in cluster.run("audit", "query", "--operation", "login.cause", "--detail", "-o", "json")
 
 
 def test_an_empty_binding_is_refused(mount):
