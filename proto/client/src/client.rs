@@ -37,7 +37,10 @@ const REQUEST_ID: &str = "x-request-id";
 const AUTHORIZATION: &str = "authorization";
 
 /// A connection to one node that carries the caller's credentials.
-pub type Service = InterceptedService<MapResponse<Channel, ResponseFilter>, Credentials>;
+pub type Service = InterceptedService<Channel, Credentials>;
+
+/// The same for gRPC calls only: a load balancer's error page becomes a gRPC status, whose HTTP status is 200.
+pub(crate) type GrpcService = InterceptedService<MapResponse<Channel, ResponseFilter>, Credentials>;
 
 type ResponseFilter = fn(http::Response<Body>) -> http::Response<Body>;
 
@@ -182,16 +185,15 @@ impl Client {
     /// request id, and neither retries nor limits time.
     #[must_use]
     pub fn service(&self) -> Service {
-        self.service_of(self.nodes[self.choice.preferred()].link(false).channel)
+        self.with_credentials(self.nodes[self.choice.preferred()].link(false).channel)
     }
 
     pub(crate) fn timeout(&self) -> Duration {
         self.timeout
     }
 
-    fn service_of(&self, channel: Channel) -> Service {
-        let credentials = Credentials { target: self.target, ..self.credentials.clone() };
-        InterceptedService::new(MapResponse::new(channel, retry::map_gateway_error as ResponseFilter), credentials)
+    fn with_credentials<S>(&self, inner: S) -> InterceptedService<S, Credentials> {
+        InterceptedService::new(inner, Credentials { target: self.target, ..self.credentials.clone() })
     }
 
     /// Sends a message until it is answered, refused for good, or the time is up.
@@ -199,7 +201,7 @@ impl Client {
     where
         Q: Clone + prost::Message,
         A: Send,
-        F: Fn(Service, Request<Q>) -> S + Send,
+        F: Fn(GrpcService, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
         // Long work is not given up, and repeated at another node, for one late ping.
@@ -213,7 +215,7 @@ impl Client {
     pub(crate) async fn open<Q, A, F, S>(&self, message: impl Fn() -> Q + Send, send: F) -> Result<Opened<A>, ClientError>
     where
         A: Send,
-        F: Fn(Service, Request<Q>) -> S + Send,
+        F: Fn(GrpcService, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
         let mut call = Typed { message, send, answer: None };
@@ -238,7 +240,7 @@ impl Client {
             let node = &self.nodes[index];
             let answer_by = deadline.max(Instant::now() + self.attempt_timeout);
             let (request, Link { channel, contact }) = (request(request_id, limit, answer_by), node.link(is_bulk));
-            let service = self.service_of(channel);
+            let service = self.with_credentials(MapResponse::new(channel, retry::map_gateway_error as ResponseFilter));
             // The last node is waited for: there is no other to ask instead.
             let has_others = attempt as usize + 1 < self.nodes.len();
             let status = tokio::select! {
@@ -286,7 +288,7 @@ impl Client {
 /// A call without the types of its messages: the loop over the nodes is compiled once, not for each method of the contract.
 trait Call: Send {
     /// Sends the message to one node, keeps the answer, and returns its headers.
-    fn send(&mut self, service: Service, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>>;
+    fn send(&mut self, service: GrpcService, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>>;
 }
 
 struct Typed<M, F, A> {
@@ -305,10 +307,10 @@ impl<Q, A, M, F, S> Call for Typed<M, F, A>
 where
     A: Send,
     M: Fn() -> Q + Send,
-    F: Fn(Service, Request<Q>) -> S + Send,
+    F: Fn(GrpcService, Request<Q>) -> S + Send,
     S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
 {
-    fn send(&mut self, service: Service, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>> {
+    fn send(&mut self, service: GrpcService, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>> {
         let answered = (self.send)(service, request.map(|()| (self.message)()));
         Box::pin(async move {
             let (headers, answer, _) = answered.await?.into_parts();

@@ -50,11 +50,13 @@ macro_rules! service {
             /// The generated client on the connection that the next call would use, without retries.
             #[must_use]
             pub fn raw(&self) -> $generated<Service> {
-                $raw(self.0.service())
+                $generated::new(self.0.service())
+                    .max_encoding_message_size(ENCODED_BYTES_MAX)
+                    .max_decoding_message_size(DECODED_BYTES_MAX)
             }
         }
 
-        fn $raw(service: Service) -> $generated<Service> {
+        fn $raw(service: $crate::client::GrpcService) -> $generated<$crate::client::GrpcService> {
             $generated::new(service).max_encoding_message_size(ENCODED_BYTES_MAX).max_decoding_message_size(DECODED_BYTES_MAX)
         }
     };

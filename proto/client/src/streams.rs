@@ -23,7 +23,7 @@ use tonic::{Code, Status, Streaming};
 use uuid::Uuid;
 
 use crate::{
-    client::{Client, Opened, Service},
+    client::{Client, GrpcService, Opened},
     error::ClientError,
     timelines::StreamTimeline,
 };
@@ -99,7 +99,7 @@ impl ReadStream {
     pub(crate) async fn open(
         client: &Client,
         window: usize,
-        generated: fn(Service) -> SecretsClient<Service>,
+        generated: fn(GrpcService) -> SecretsClient<GrpcService>,
     ) -> Result<ReadStream, ClientError> {
         let window = window.max(1);
         // Each attempt has its own outbound half; the sender that stays belongs to the attempt that succeeded.
