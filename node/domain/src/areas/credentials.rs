@@ -25,7 +25,7 @@ pub struct ResetHistory {
     pub replaced: Stamp,
     /// Whether the password was last set through the user's own login.
     pub is_password_own: bool,
-    /// Who held the creator's login through a reset when the user was created. They count as creators until the password is reset.
+    /// Who had created or reset the creator's login or token when the user was created. They count as creators until the password is reset.
     pub created_under: Vec<PrincipalName>,
 }
 

@@ -6,14 +6,14 @@
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::{BreakGlassEvent, profile_path};
 use crate::areas::credentials::{CredentialsEvent, NoRequest, ResetHistory};
-use crate::decide::{Context, Decided, Desk, alert};
+use crate::decide::{Context, Decided, Desk, FOUNDER, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::identity::{IdentityEvent, User, user_principal};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::CONTROLS_LEVEL;
-use crate::policy::{Capability, PolicyView};
+use crate::operation::{CONTROLS_LEVEL, MAINTENANCE_LEVEL};
+use crate::policy::{Capability, PolicyView, ROOT};
 use crate::state::State;
 use crate::token::{Login, Token};
 use std::collections::BTreeSet;
@@ -25,7 +25,7 @@ enum Change {
     Password,
     SecondFactor,
     Deleted,
-    /// By a login that was reset.
+    /// By a login that someone else created or reset.
     Created,
     CreatedAgain,
 }
@@ -92,7 +92,7 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
         IdentityEvent::UserDeleted { name } => state.identity.user(name).map(|user| (user, Change::Deleted)),
         IdentityEvent::UserCreated { user } => match state.areas.credentials.of(&user_principal(&user.name)) {
             Some(_) => Some((&**user, Change::CreatedAgain)),
-            None => (!resetters(state, token).is_empty()).then_some((&**user, Change::Created)),
+            None => (!indirect_creators(state, token).is_empty()).then_some((&**user, Change::Created)),
         },
         _ => None,
     }
@@ -101,7 +101,8 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
 /// Nobody has used the login yet, and the caller already counts as its creator.
 fn is_resent_invitation(state: &State, token: &Token, user: &User) -> bool {
     let name = user_principal(&user.name);
-    let is_unused = user.invitation().is_some() && state.areas.credentials.of(&name).is_none();
+    let is_untouched = |history: &ResetHistory| history.replaced == Stamp(0) && !history.is_password_own;
+    let is_unused = user.invitation().is_some() && state.areas.credentials.of(&name).is_none_or(is_untouched);
     is_unused
         && token.principal == user.created_by
         && callers(state, token).iter().all(|by| state.hands_of_login(&name).contains(by))
@@ -147,7 +148,7 @@ fn history_after(state: &State, token: &Token, (user, change): (&PrincipalName, 
             return CredentialsEvent::Forgotten(user.clone());
         }
         Change::Deleted => {}
-        Change::Created => history.created_under = resetters(state, token),
+        Change::Created => history.created_under = indirect_creators(state, token),
     }
     CredentialsEvent::Changed(Arc::new(history))
 }
@@ -156,6 +157,16 @@ fn history_after(state: &State, token: &Token, (user, change): (&PrincipalName, 
 fn callers(state: &State, token: &Token) -> Vec<PrincipalName> {
     let (resetters, creators) = (resetters(state, token), state.leading_to(token));
     distinct(std::iter::once(&token.principal).chain(&resetters).chain(&creators))
+}
+
+/// Who else is behind a token that creates a user. The creator's name does not tell: a token can have any name, and users can be deleted.
+fn indirect_creators(state: &State, token: &Token) -> Vec<PrincipalName> {
+    let mut names = resetters(state, token);
+    if state.members().level() >= MAINTENANCE_LEVEL {
+        let is_other = |name: &PrincipalName| *name != token.principal && ![ROOT, FOUNDER].contains(&name.as_str());
+        names.extend(state.leading_to(token).into_iter().filter(is_other));
+    }
+    distinct(&names)
 }
 
 /// Who may have obtained this token through a reset.

@@ -28,7 +28,7 @@ impl State {
         Person { state: self, name, logins: [name].into(), controllers: self.creators(name), since: None }
     }
 
-    /// Who may have created this user through a login that they had reset.
+    /// Who may have created this user through a login or token that they had created or reset.
     pub(crate) fn created_under(&self, user: &PrincipalName) -> &[PrincipalName] {
         self.areas.credentials.of(user).map(|history| history.created_under.as_slice()).unwrap_or_default()
     }
