@@ -127,6 +127,45 @@ class Administration(Case):
         self.fails(DENIED, "reset the credentials", f"by ben change approve {change}")
         self.sh(f"holdfast {confirm}; by ben change approve {change}")
 
+    def test_an_administrator_cannot_create_the_approver_of_a_protected_change(self):
+        self.sh("""holdfast policy put $APP --allow "*:$APP/*:read,create,update,promote,approve,governance"
+            holdfast put staging:$APP/new --generate 32
+            holdfast user create $APP-ada --policy access,$APP --password-file password""")
+        self.log_in("ada")
+        self.administrators("abe")
+
+        def invite(name):
+            self.sh(f"by ada user invite $APP-{name} --policy access,$APP -o raw > link")
+            self.accept(name)
+
+        invite("ben")
+        invite("cleo")
+        self.sh("by ada change require $APP/")
+        invite("late")
+        self.sh("by ada token create $APP-token --policy $APP --out token")
+        put = "put $APP/key --generate 32"
+        self.approved(put, "ben", "cleo")
+        self.sh("by ada user reset $APP-cleo -o raw > link")
+        self.accept("cleo")
+        removal = self.propose("ben", "change rule delete $APP/")
+        plan = self.json("by ben promote plan --from staging --to development $APP/new")["id"]
+        for command in (f"change approve {self.propose('ben', put)}", f"change approve {removal}", f"promote approve {plan}"):
+            for who, why in (("late", "must be confirmed"), ("cleo", "must be confirmed"), ("token", "own login")):
+                self.fails(DENIED, why, f"by {who} {command}")
+        self.approved("user confirm $APP-late", "late", "abe")
+        self.sh(f"by late change approve {removal}; by ben change apply {removal}")
+
+    def test_a_user_stays_tied_to_the_person_behind_the_token_or_deleted_user_that_invited_them(self):
+        self.administrators()
+        self.sh("by ada token create $APP-abe --policy access --out namesake")
+        for inviter, name in (("namesake", "one"), ("ada", "gone"), ("gone", "two")):
+            self.invite(inviter, name)
+        self.sh("by ada user delete $APP-gone")
+        for approver in ("one", "two"):
+            with self.subTest(approver):
+                change = self.propose("ada", "policy grant $APP")
+                self.fails(DENIED, "one person", f"by {approver} change approve {change}")
+
     def test_the_vault_api_shows_the_policies_that_a_role_was_granted(self):
         role = {"role_type": "jwt", "user_claim": "sub", "bound_audiences": "a", "bound_subject": "a", "token_policies": "access"}
         key = self.sh("openssl ecparam -name prime256v1 -genkey -noout | openssl pkey -pubout")

@@ -2,7 +2,7 @@
 
 use super::{ChangeRequest, ChangeRule, ChangesCommand, ChangesEvent, ChangesUpkeep, Closure, Outcome};
 use crate::areas::Area;
-use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
+use crate::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
 use crate::policy::vault_settings::is_setting;
 use crate::record::{At, Digest};
@@ -19,6 +19,8 @@ pub struct Changes {
     requests: OrdMap<u64, Arc<ChangeRequest>>,
     /// By request and item. Invariant: only of requests that are not closed.
     values: OrdMap<(u64, u32), Arc<Sealed>>,
+    /// Invariant: set exactly while there is a rule.
+    protected_since: Option<Stamp>,
 }
 
 /// One row of a snapshot.
@@ -28,6 +30,7 @@ pub enum ChangesRow {
     Rule(Arc<ChangeRule>),
     Request(Arc<ChangeRequest>),
     Value((u64, u32), Arc<Sealed>),
+    ProtectedSince(Stamp),
 }
 
 impl Changes {
@@ -35,6 +38,11 @@ impl Changes {
     #[must_use]
     pub fn has_rules(&self) -> bool {
         !self.rules.is_empty()
+    }
+
+    /// Since when at least one folder has been protected.
+    pub(crate) fn protected_since(&self) -> Option<Stamp> {
+        self.protected_since
     }
 
     /// All rules, by environment and folder.
@@ -102,6 +110,7 @@ impl Changes {
             }
             ChangesRow::Request(request) => self.requests.insert(request.id, request).map(ChangesRow::Request),
             ChangesRow::Value(key, value) => self.values.insert(key, value).map(|old| ChangesRow::Value(key, old)),
+            ChangesRow::ProtectedSince(since) => self.protected_since.replace(since).map(ChangesRow::ProtectedSince),
         }
     }
 
@@ -151,12 +160,22 @@ impl Area for Changes {
 
     fn fold(&mut self, event: &ChangesEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
-            ChangesEvent::RuleSet { rule } => self.put(ChangesRow::Rule(Arc::new(rule.clone())), digest),
+            ChangesEvent::RuleSet { rule } => {
+                self.put(ChangesRow::Rule(Arc::new(rule.clone())), digest);
+                if self.protected_since.is_none() {
+                    self.put(ChangesRow::ProtectedSince(at.stamp), digest);
+                }
+            }
             ChangesEvent::RuleRemoved { environment, folder } => {
                 let rules = self.rules.get_mut(environment).ok_or("its environment has no rules")?;
                 digest.subtract(Self::ROWS, &ChangesRow::Rule(rules.remove(folder).ok_or("its rule does not exist")?));
                 if rules.is_empty() {
                     self.rules.remove(environment);
+                }
+                if self.rules.is_empty()
+                    && let Some(since) = self.protected_since.take()
+                {
+                    digest.subtract(Self::ROWS, &ChangesRow::ProtectedSince(since));
                 }
             }
             ChangesEvent::Proposed { proposal, sealed, .. } => {
@@ -185,7 +204,10 @@ impl Area for Changes {
     fn rows(&self) -> impl Iterator<Item = ChangesRow> + '_ {
         let rules = self.rules.values().flat_map(|rules| rules.values()).cloned().map(ChangesRow::Rule);
         let values = self.values.iter().map(|(key, value)| ChangesRow::Value(*key, value.clone()));
-        rules.chain(self.requests.values().cloned().map(ChangesRow::Request)).chain(values)
+        rules
+            .chain(self.requests.values().cloned().map(ChangesRow::Request))
+            .chain(values)
+            .chain(self.protected_since.map(ChangesRow::ProtectedSince))
     }
 
     fn take(&mut self, row: ChangesRow) {

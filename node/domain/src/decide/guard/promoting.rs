@@ -1,6 +1,7 @@
 //! What a request about promotions leads to.
 
 use super::notice;
+use crate::decide::areas::changes::approvers;
 use crate::decide::secrets::{Adding, check_valid};
 use crate::decide::{Answer, Decided, Desk, quota};
 use crate::event::{Cause, Event, PromotedFrom};
@@ -85,7 +86,9 @@ impl Desk<'_> {
         let plan = self.open_promotion(id)?;
         self.permit_approval(plan)?;
         let makers = self.state.guard.promotions.makers(id);
-        if let Some(why) = self.why_not_another("a promotion", (&plan.requested_by, makers, plan.created), &plan.approved_by) {
+        let is_protected = self.state.areas.changes.approvals_for(&plan.to, plan.writing().map(|item| &item.to)) > 0;
+        let same_person = self.why_not_another("a promotion", (&plan.requested_by, makers, plan.created), &plan.approved_by);
+        if let Some(why) = same_person.or_else(|| approvers::why_unconfirmed(self).filter(|_| is_protected)) {
             return Err(self.promotion_denied(plan, "approve", &why));
         }
         let who = &self.token.principal;
@@ -95,6 +98,7 @@ impl Desk<'_> {
         let mut events = vec![Event::Guard(GuardEvent::PromotionApproved { promotion: id, to: plan.to.clone() })];
         let what = format!("promotion {id} to {}", plan.to);
         events.extend(self.one_hand((AlertKind::Promotion, &what), (&plan.requested_by, makers), &plan.approved_by));
+        events.extend(approvers::recent_role_alert(self, &what).filter(|_| is_protected));
         Ok((events, Answer::Done))
     }
 

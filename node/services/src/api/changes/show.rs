@@ -39,7 +39,7 @@ pub(super) fn rule_warnings(state: &State, asked: &ChangeRule, stored: &ChangeRu
     }
     if !state.has_enough_approvers(stored, state.stamp()) {
         found.push(format!(
-            "too few known logins can approve changes: give approvers a policy that allows '{}*:approve'",
+            "too few known logins can approve each other's changes: give approvers a policy that allows '{}*:approve'",
             stored.place()
         ));
     }

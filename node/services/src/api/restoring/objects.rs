@@ -108,7 +108,7 @@ fn of_area(row: &AreaRow) -> Reported {
         // These expire by themselves.
         AreaRow::Ssh(SshRow::Password(_))
         | AreaRow::Leases(LeaseRow::Lease(_))
-        | AreaRow::Changes(ChangesRow::Request(_) | ChangesRow::Value(..))
+        | AreaRow::Changes(ChangesRow::Request(_) | ChangesRow::Value(..) | ChangesRow::ProtectedSince(_))
         | AreaRow::Protection(ProtectionRow::Silence(_) | ProtectionRow::Measure(_) | ProtectionRow::Escalation(_)) => None,
         // History and progress.
         AreaRow::Archive(_)

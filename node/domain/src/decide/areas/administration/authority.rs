@@ -57,7 +57,7 @@ impl Desk<'_> {
     }
 
     /// Whether the token comes from a login of its own principal.
-    pub(super) fn is_own_login(&self) -> bool {
+    pub(in crate::decide) fn is_own_login(&self) -> bool {
         !self.state.outlives_resets(self.token)
             && self.state.lineage(self.token).all(|token| token.principal == self.token.principal)
     }

@@ -1,6 +1,6 @@
 //! What differs between the kinds of change. A new kind adds an arm to each function.
 
-use super::{rules, secrets};
+use super::{approvers, rules, secrets};
 use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared};
 use crate::decide::Desk;
 use crate::decide::areas::administration::requests as admin;
@@ -44,9 +44,12 @@ pub(super) fn permit_approval(desk: &Desk<'_>, request: &ChangeRequest) -> Resul
 
 /// Why the caller cannot approve this kind, although they are another person than the requester.
 pub(super) fn why_dependent(desk: &Desk<'_>, request: &ChangeRequest) -> Option<String> {
-    let Change::Admin(change) = &request.change else { return None };
-    let why = admin::why_dependent(desk.state, change, request, &desk.token.principal, desk.context.stamp)?;
-    Some(format!("{why}: ask another administrator"))
+    let Change::Admin(change) = &request.change else { return approvers::why_unconfirmed(desk) };
+    if let Some(why) = admin::why_dependent(desk.state, change, request, &desk.token.principal, desk.context.stamp) {
+        return Some(format!("{why}: ask another administrator"));
+    }
+    // A confirmation adds an approver of protected changes.
+    approvers::why_unconfirmed(desk).filter(|_| change.request.grant().is_none())
 }
 
 /// Whether a principal has that permission, by a token or by its next login.

@@ -3,6 +3,7 @@
 //! `enforcement` refuses unapproved changes. `requests` is the life cycle that all requests share, and `kinds` leads from there to what
 //! differs between them.
 
+pub(in crate::decide) mod approvers;
 #[deny(clippy::wildcard_enum_match_arm)]
 mod enforcement;
 mod kinds;

@@ -88,7 +88,10 @@ impl State {
         let by_token = valid.filter(|token| self.token_could(token, Capability::Approve, environment, &path));
         let names: BTreeSet<PrincipalName> =
             by_login.map(|(name, _)| name).chain(by_token.map(|token| token.principal.clone())).collect();
-        names.len() >= rule.approvals as usize
+        // An approver cannot approve their own changes.
+        let one_writes =
+            names.iter().any(|name| self.could(name, Capability::Update, (&rule.environment, [path.as_str()].as_slice()), now));
+        names.len() >= rule.approvals as usize + usize::from(one_writes)
     }
 
     fn as_caller<T>(&self, asking: &Asking<'_>, check: impl FnOnce(&Desk<'_>) -> T) -> T {

@@ -62,7 +62,8 @@ fn events_and_rows_keep_their_bytes() {
         E::Exempted { environment: environment(HOME), path: path("a"), grant: Some(4) },
     ];
     let of_rule = ChangeRequest { change: Change::Rule { before: rule.clone(), after: None }, ..with_every_step() };
-    let rows = [R::Rule(Arc::new(rule)), R::Request(Arc::new(of_rule)), R::Value((9, 0), Arc::new(sealed))];
+    let rows =
+        [R::Rule(Arc::new(rule)), R::Request(Arc::new(of_rule)), R::Value((9, 0), Arc::new(sealed)), R::ProtectedSince(Stamp(6))];
     let events = events.map(|event| codec::encode(Kind::Event, &Event::Area(AreaEvent::Changes(event))));
     let mut lines: Vec<_> = events.iter().enumerate().map(|(index, bytes)| (format!("Event/{index}"), hex(bytes))).collect();
     lines.extend(rows.iter().enumerate().map(|(index, row)| (format!("Row/{index}"), hex(&codec::encode(Kind::Row, row)))));
