@@ -22,6 +22,7 @@ pub use node_core::config::HttpConfig;
 pub use node_doors::http::rest_fuzzing as rest;
 pub use node_doors::limits::scan as scan_message;
 pub use node_doors::vault::{password_of_policy, patterns_in_policy};
+pub use node_services::authn::aws_iam::fuzzing as aws_login;
 pub use node_services::connections::proxy_protocol;
 pub use node_services::connections::reverse_proxy::ReverseProxy;
 pub use node_services::request::json_limits::JsonLimits;

@@ -2,6 +2,7 @@
 
 mod api;
 mod aws_files;
+mod aws_login;
 mod certificates;
 mod connection_strings;
 mod external;
@@ -86,6 +87,7 @@ pub(crate) const ALL: &[Target] = &[
     target("redis-replies", external::redis, external::redis_seeds, PLAIN),
     target("ldap-names", external::ldap, external::ldap_seeds, PLAIN),
     target("aws-files", aws_files::run, aws_files::seeds, PLAIN),
+    target("aws-login", aws_login::run, aws_login::seeds, PLAIN),
     target("forwarded-for", forwarded_for::run, forwarded_for::seeds, PLAIN),
     target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, PLAIN),
     target("rest", rest::run, rest::seeds, BOUNDED),

@@ -1,5 +1,7 @@
 //! Verifies an AWS identity: the caller signs a `GetCallerIdentity` request, and this node sends it to STS. No answer is cached.
 
+#[doc(hidden)]
+pub mod fuzzing;
 mod reply;
 mod request;
 
