@@ -73,11 +73,15 @@ class Postgres(managed.ReplicatedCase):
         until("the rotation has ended", lambda: "replica" not in self.status(), pause=0.5)
         self.assertFalse(self.primary.logs_in("app", managed.PASSWORD))
 
-    def test_the_end_of_a_lease_reports_an_unlisted_replica(self):
+    def test_ordinary_work_with_a_failover_standby_raises_no_alert(self):
         self.sh(f"{self.connect} --address $PRIMARY --remote-ca ca.pem --verify-ca")
-        self.lease()
+        lease = self.lease()
         self.sh("holdfast lease revoke --prefix $APP/")
-        self.assertIn("does not list", until("an alert", self.alerts, pause=0.5)[0]["text"])
+        until("the lease has ended", lambda: lease["username"] not in self.sh("holdfast lease list -o json"), pause=0.5)
+        self.sh("holdfast rotate schedule $APP/db --every daily --connection $APP --strategy immediate")
+        self.sh("holdfast rotate now $APP/db")
+        until("the old password is invalid", lambda: not self.primary.logs_in("app", managed.PASSWORD), pause=0.5)
+        self.assertEqual(self.alerts(), [])
 
 
 class Mariadb(Postgres, managed.Replicas):

@@ -107,7 +107,7 @@ pub(crate) async fn problems<M: Member>(primary: &M, replicas: &[M]) -> Result<V
         let (primary, plural) = (primary.wire(), if count == 1 { "" } else { "s" });
         problems.push(format!(
             "{primary} has {count} replica{plural} that the connection does not list, where sessions outlast an emergency rotation or a lease. \
-             List each replica that accepts clients: `--address {primary},REPLICA:PORT`"
+             Unless it is a standby or log reader without clients, list it: `--address {primary},REPLICA:PORT`"
         ));
     }
     Ok(problems)

@@ -6,20 +6,16 @@
 use crate::changes::Changes;
 use crate::outgoing::Outgoing;
 use crate::rotation::outside::reach;
-use crate::rotation::replicas;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use node_adapters::Outside;
 use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
 use node_core::fault;
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::leases::{Lease, LeasesUpkeep, System};
 use node_domain::command::Upkeep;
-use node_domain::guard::Severity;
 use node_domain::ids::{EnvironmentName, LeaseName, Stamp};
 use node_domain::{Command, State};
-use parking_lot::Mutex;
 use raft::{Replica, Role};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -39,8 +35,6 @@ const AT_ONCE: usize = 16;
 const AT_ONCE_EACH: usize = 4;
 /// How long a record may take to commit.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How often the end of a lease checks its connection for unlisted replicas.
-const REPLICA_CHECK: Duration = Duration::from_secs(24 * 3600);
 
 /// Where a lease is.
 type Place = (EnvironmentName, LeaseName);
@@ -51,8 +45,6 @@ pub(crate) struct Ender {
     replica: Replica,
     clock: Arc<dyn Clock>,
     outgoing: Outgoing,
-    /// When the replicas of each connection were last checked.
-    replicas_checked: Mutex<HashMap<String, Instant>>,
 }
 
 /// What nodes say of leases by themselves, as a command.
@@ -62,7 +54,7 @@ pub(crate) fn upkeep(upkeep: LeasesUpkeep) -> Command {
 
 impl Ender {
     pub(crate) fn new(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>, outgoing: Outgoing) -> Ender {
-        Ender { engine, replica, clock, outgoing, replicas_checked: Mutex::default() }
+        Ender { engine, replica, clock, outgoing }
     }
 
     /// Works for as long as the node runs.
@@ -147,30 +139,7 @@ impl Ender {
         let connection = connections.get(name).ok_or_else(|| format!("connection {name} does not exist"))?;
         let system = (&lease.environment, &**connection);
         let outside = reach(&self.engine, view, system, &self.outgoing, &self.clock).await?;
-        outside.remove(&lease.beginning.user).await.map_err(|fault| fault.to_string())?;
-        self.check_replicas(format!("connection {name} in {}", lease.environment), &*outside).await;
-        Ok(())
-    }
-
-    /// A replica may have been added since somebody last checked the connection.
-    async fn check_replicas(&self, connection: String, outside: &dyn Outside) {
-        {
-            let mut checked = self.replicas_checked.lock();
-            checked.retain(|_, at| at.elapsed() < REPLICA_CHECK);
-            if checked.contains_key(&connection) {
-                return;
-            }
-            checked.insert(connection.clone(), Instant::now());
-        }
-        let is_done = match outside.replica_problems().await {
-            Ok(found) => {
-                found.is_empty() || replicas::raise_alert(&self.engine, Severity::Warning, &connection, &found.join("; ")).await
-            }
-            Err(_) => false,
-        };
-        if !is_done {
-            self.replicas_checked.lock().remove(&connection);
-        }
+        outside.remove(&lease.beginning.user).await.map_err(|fault| fault.to_string())
     }
 
     /// Has the cluster record something, if this node leads still. Returns whether this node has applied the record. What is not recorded is

@@ -22,7 +22,7 @@ mod placement;
 mod pulse;
 mod queue;
 mod readers;
-pub(crate) mod replicas;
+mod replicas;
 mod steps;
 mod verification;
 mod whose;

@@ -1,9 +1,10 @@
 //! Sessions on read replicas: an emergency rotation ends them, or an alert says where they may remain.
+//!
+//! Only an emergency raises it, because a failover standby or a binlog reader looks like an unlisted replica, and cannot be listed.
 
 use super::Rotator;
 use super::steps::{Job, PATIENCE, Trouble};
 use node_adapters::Outside;
-use node_core::engine::Engine;
 use node_domain::Command;
 use node_domain::command::Upkeep;
 use node_domain::guard::{AlertKind, GuardUpkeep, Severity};
@@ -42,14 +43,13 @@ impl Rotator {
         }
         let Some(problem) = problems.first() else { return Ok(()) };
         let secret = format!("{}:{}", job.item.environment, job.secret.path);
-        let text = format!("repeat the emergency rotation of {secret} once this is fixed: {problem}");
-        if raise_alert(&self.engine, Severity::Critical, &secret, &text).await { Ok(()) } else { Err(Trouble::Deposed) }
+        let text = format!(
+            "if clients use the replica, fix this and repeat the emergency rotation of {secret}: {problem} \
+             (manual: operate/databases.md#read-replicas)"
+        );
+        let subject = format!("replicas of {secret}");
+        let alert = GuardUpkeep::Raise { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text };
+        let command = Command::Upkeep(Box::new(Upkeep::Guard(alert)));
+        self.engine.submit_here("rotation", command, PATIENCE).await.map(drop).map_err(|_| Trouble::Deposed)
     }
-}
-
-/// Raises an alert about the replicas of a secret or a connection. Returns whether the cluster has decided on it.
-pub(crate) async fn raise_alert(engine: &Engine, severity: Severity, owner: &str, text: &str) -> bool {
-    let (subject, text) = (format!("replicas of {owner}"), format!("{text} (manual: operate/databases.md#read-replicas)"));
-    let alert = GuardUpkeep::Raise { kind: AlertKind::Rotation, severity, subject, text };
-    engine.submit_here("rotation", Command::Upkeep(Box::new(Upkeep::Guard(alert))), PATIENCE).await.is_ok()
 }
