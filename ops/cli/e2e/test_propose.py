@@ -60,7 +60,7 @@ class Propose(CommandCase):
         self.assertEqual([item["id"] for item in self.json(f"{BEN} approvals --mine")["items"]], [first["id"], stale["id"]])
         self.sh(f"{BEN} change approve {stale['id']}")
         self.apply(first)
-        self.fails(6, "propose it again", f"{ANA} change apply {stale['id']}")
+        self.fails(6, "propose the change again", f"{ANA} change apply {stale['id']}")
         self.sh(f"{ANA} change cancel {stale['id']}")
 
         self.fails(6, "--propose", f"{ANA} change require pay/ --except ana")

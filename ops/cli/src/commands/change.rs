@@ -9,7 +9,7 @@ use proto_client::v1;
 
 pub(crate) use self::proposal::{Proposal, item, put_item};
 use crate::{
-    exit::{Cause, Doing, Failure},
+    exit::{Doing, Failure},
     numbers,
     settings::Session,
 };
@@ -78,7 +78,6 @@ impl Command {
             Command::Cancel(Id { id }) => ("cancel", id, changes.cancel(v1::ChangeRequestId { id }).await),
             Command::Apply(Id { id }) => ("apply", id, changes.apply(v1::ChangeRequestId { id }).await),
         };
-        let request = answer.doing(|| format!("{verb} change request {id}"));
-        show::request(session, &request.map_err(|failure| failure.next_for(&Cause::SecretVersion, show::stale_advice(id)))?)
+        show::request(session, &answer.doing(|| format!("{verb} change request {id}"))?)
     }
 }

@@ -48,6 +48,7 @@ export interface ChangeRequest {
   items: ChangeItem[];
   rule_before?: ChangeRule;
   rule_after?: ChangeRule;
+  admin?: Partial<Record<"grant" | "delegate", { policies: string[] }>>;
 }
 
 export const needsApproval = (error: unknown): boolean =>

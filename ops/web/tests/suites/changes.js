@@ -163,6 +163,7 @@ scenario("changes: a user requests a policy for a limited time, and an administr
   await dana.submit("Request approval", { Policies: "incident", Duration: "4h", Reason: "INC-12" });
   await ada.go("approvals");
   await ada.page.getByRole("row", { name: "INC-12" }).getByRole("link").click();
+  await ada.page.getByRole("link", { name: "incident", exact: true }).waitFor();
   await inspect(ada, "grant-review");
   await ada.click("Approve");
   await ada.click("Apply");

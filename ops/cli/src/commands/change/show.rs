@@ -40,7 +40,7 @@ pub(super) fn list(session: &Session, answer: &v1::ListChangesResponse) -> Resul
     })
 }
 
-pub(super) fn stale_advice(id: u64) -> String {
+fn stale_advice(id: u64) -> String {
     format!("what was reviewed has changed, so the requester must run `holdfast change cancel {id}` and propose it again")
 }
 

@@ -1,5 +1,6 @@
 import type { ChangeItem, ChangeRequest, ChangeRule } from "../../api/change-requests";
 import { api } from "../../api/client";
+import { useViewer } from "../../api/session";
 import { Card, Empty, Facts, Notice, Page } from "../../components/Layout";
 import { People, Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
@@ -8,6 +9,7 @@ import { Badge, Message, Time } from "../../components/Text";
 import { bytes, count, shell } from "../../lib/format";
 import { usePolled, useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
+import { GrantList } from "../access/Grants";
 import { AdminRequestButtons } from "./AdminRequests";
 import { ChangedFields, Progress, RequestActions } from "./RequestParts";
 
@@ -75,6 +77,8 @@ const ruleText = ({ approvals, exceptions }: ChangeRule) =>
 
 function Summary(request: ChangeRequest) {
   const { display_names: names, rule_before, rule_after, lapsed_approvals, closed_by } = request;
+  const { may } = useViewer();
+  const policies = (request.admin?.grant ?? request.admin?.delegate)?.policies;
   return (
     <Card title="Request" actions={<Badge>{request.state}</Badge>}>
       <p class="sentence">{request.summary}</p>
@@ -82,6 +86,7 @@ function Summary(request: ChangeRequest) {
         items={{
           "Rule before": rule_before && ruleText(rule_before),
           "Rule after": rule_after ? ruleText(rule_after) : rule_before && "no protection",
+          "Policies to review": policies && may("policies") && <GrantList policies={policies} />,
           Reason: request.reason,
           "Requested by": <Person principal={request.requested_by} names={names} />,
           Approvals: <Progress {...request} />,
