@@ -54,6 +54,9 @@ def test_an_interrupted_installation_finishes_and_grows_to_three(tmp_path):
         first.sh("cp kit/root-token old-token")
         assert "finish the installation" in first.sh(f"{first.install} {second.host} --admin ada", CONFLICT)
         install = f"{first.install} {options} --backup-to {tmp_path}/backups --set http.trusted_proxies=192.0.2.1"
+        first.sh("""openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=site -keyout site.key \\
+            -out site.pem -addext subjectAltName=DNS:holdfast.example.org -addext basicConstraints=CA:FALSE""")
+        install += " --public-certificate site.pem --public-certificate-key site.key"
         assert "reserved" in first.sh(f"{install} --admin root", USAGE)
         first.sh(f"{install} > /dev/full", 1)
         log_in(first, first.sh(install))
@@ -77,6 +80,9 @@ def test_an_interrupted_installation_finishes_and_grows_to_three(tmp_path):
         assert not list(first.home.glob("kit/*/data"))
         assert "192.0.2.1" in (third.settings / "holdfast.toml").read_text()
         assert "holdfast.example.org" in third.sh("openssl x509 -noout -ext subjectAltName -in etc/holdfast/tls/client.pem")
+        for port in (first.port, third.port):
+            site = f"holdfast.example.org:{port}"
+            first.sh(f"curl -sSf --cacert site.pem --resolve {site}:127.0.0.1 https://{site}/health/live")
 
         def voters():
             members = json.loads(first.sh("holdfast cluster status -o json || true"))["members"]
