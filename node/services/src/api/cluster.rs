@@ -344,8 +344,14 @@ impl ClusterService {
         if !is_added {
             self.changed(self.replica.add_learner(node, member).await)?;
         }
-        if !self.is_told().await {
-            return Err(Refused::unavailable(NOT_RECORDED));
+        // Raft answers a change before it publishes it, so `is_told` could still compare with the earlier members.
+        let is_recorded = || self.door.view().state.members().members().any(|(id, _)| id == node);
+        let began = Instant::now();
+        while !is_recorded() {
+            if began.elapsed() > TOLD_MAX {
+                return Err(Refused::unavailable(NOT_RECORDED));
+            }
+            tokio::time::sleep(ANSWER_LOOK).await;
         }
         members::auto_promotion::request(&self.door.engine, node).await?;
         self.changed(Ok(()))
