@@ -1,10 +1,23 @@
 """Clients behind a forward proxy, and nodes behind HAProxy."""
 
 import base64
+import re
 
 from harness import Case, Cluster, free_ports, until
 from proxy_support import BALANCER, ProxyCase
 from testkit.proxies import REMOTE_HOST, ForwardProxy, HAProxy, remote_profile
+
+
+def assert_times_out_with(case, pattern, line, **variables):
+    """A client retries until its timeout, and knows a cause only once an attempt has ended. A busy machine gets more time."""
+    for seconds in (1, 4, 16, 64):
+        done = case.attempt(f"{line} --timeout {seconds}s", **variables)
+        case.assertNotEqual(done.returncode, 0)
+        if re.search(pattern, done.stderr):
+            break
+    case.assertRegex(done.stderr, pattern)
+    case.assertEqual(done.returncode, 7, done.stderr)
+    return done.stderr
 
 
 class HttpsProxy(Case):
@@ -36,9 +49,8 @@ class HttpsProxy(Case):
 
     def test_the_error_names_both_routes_and_no_password(self):
         self.proxy.status = 407
-        error = self.fails(7, "through the proxy in HTTPS_PROXY", f"{self.firewalled} --timeout 3s").stderr
-        self.assertRegex(error, "requires a valid login.*; directly: nothing listens")
-        self.assertNotIn("hunter", error)
+        routes = "through the proxy in HTTPS_PROXY.*requires a valid login.*; directly: nothing listens"
+        self.assertNotIn("hunter", assert_times_out_with(self, routes, self.firewalled))
 
 
 class ProxyProtocol(ProxyCase):
@@ -77,12 +89,22 @@ class GatewayErrors(Case):
         self.addCleanup(cluster.stop)
         return cluster
 
-    def test_calls_and_streams_outlast_a_crash_of_the_node_behind_a_balancer(self):
+    def balancer(self, *rules):
         self.require(HAProxy.is_installed(), "haproxy is not installed")
         self.sh(f"cd {self.cluster.kit}/node1/tls && (cat client.pem; openssl pkey -in client.key) > ~/edge.pem")
         server = f"server node {self.cluster.address(1)} ssl ca-file {self.cluster.ca_file} alpn h2"
-        lines = ("mode http", "retries 0", "log stdout format raw daemon", 'log-format "%ST %HP"', server)
-        balancer = self.enterContext(HAProxy(*lines, bind=f"ssl crt {self.home}/edge.pem alpn h2"))
+        lines = ("mode http", "retries 0", "log stdout format raw daemon", 'log-format "%ST %HP"', *rules, server)
+        return self.enterContext(HAProxy(*lines, bind=f"ssl crt {self.home}/edge.pem alpn h2"))
+
+    def test_an_error_page_is_no_success_for_commands_that_use_the_vault_api(self):
+        balancer = self.balancer("http-request deny deny_status 503 if { path_beg /v1/ }")
+        self.write("password", "hunter2")
+        login = "holdfast login --method ldap --user ana --password-file password"
+        self.fails(7, "HTTP status 503", login, HOLDFAST_ADDR=balancer.url)
+
+    def test_calls_and_streams_outlast_a_crash_of_the_node_behind_a_balancer(self):
+        balancer = self.balancer()
+        self.variables["HOLDFAST_TIMEOUT"] = "5m"
         self.put("first", "before")
         self.spawn("holdfast watch $APP/ --after-seq 1", HOLDFAST_ADDR=balancer.url)
         self.spawn(
@@ -94,7 +116,7 @@ class GatewayErrors(Case):
         self.cluster.kill(1)
         read = self.spawn("holdfast get $APP/first", HOLDFAST_ADDR=balancer.url)
         until("the read gets an error page", lambda: "503 /holdfast.v1.Secrets/Get" in self.requests(balancer))
-        self.fails(7, "HTTP 503", "holdfast watch $APP/ --timeout 3s", HOLDFAST_ADDR=balancer.url)
+        assert_times_out_with(self, "HTTP 503", "holdfast watch $APP/", HOLDFAST_ADDR=balancer.url)
         self.cluster.start()
         self.assertEqual(read.wait(), 0, self.read("log"))
         self.put("first", "after")

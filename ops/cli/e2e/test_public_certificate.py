@@ -25,7 +25,8 @@ class PublicCertificate(Case):
 
     def is_trusted(self, ca, name=None):
         host = f"-servername {name} -verify_hostname {name}" if name else "-noservername -verify_ip 127.0.0.1"
-        line = f"openssl s_client -connect {self.cluster.address(1)} -CAfile {ca} -verify_return_error {host}"
+        address = self.cluster.address(self.cluster.ids[0])
+        line = f"openssl s_client -connect {address} -CAfile {ca} -verify_return_error {host}"
         return self.attempt(line).returncode == 0
 
     def posture(self):
@@ -69,6 +70,15 @@ class PublicCertificate(Case):
         self.sh(f"{KIT} --renew {PUBLIC}")
         for home in self.new_nodes():
             self.sh(f"cmp site.pem {home}/tls/public-certificate.pem && cmp site.key {home}/tls/public-certificate.key")
+
+    def test_a_restored_node_presents_it(self):
+        self.sh(f"{KIT} --renew {PUBLIC} --set backup.to=$HOME/backups")
+        with self.cluster:
+            self.sh("holdfast snapshot save")
+        self.sh(f"holdfastd kit --out kit --around $KIT/node1 --like $KIT {node_flags([11])[0]}")
+        self.sh("holdfastd restore --config kit/node11/holdfast.toml --from backups --kit kit --token-file kit/root-token")
+        with testkit.Cluster(1, home=self.home, first=11) as self.cluster:
+            self.assertTrue(self.is_trusted("company.pem", "secrets.example") and self.is_trusted("$KIT/ca.pem", "localhost"))
 
     def test_a_company_certificate_in_place_of_the_kits_is_copied_too(self):
         self.sh("cp site.pem $TLS/client.pem && cp site.key $TLS/client.key")
