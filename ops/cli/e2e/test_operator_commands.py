@@ -90,6 +90,12 @@ class Operator(Case):
         self.sh("holdfast operator unseal --key-file second.key")
         self.wait_for(["unsealed"])
 
+        self.unseal()
+        self.sh("holdfast operator seal --all --yes")
+        # The node may still be sealing. It may also be unreachable for a moment, but success must mean that it was unsealed.
+        until("unseal succeeds", lambda: self.attempt("holdfast operator unseal --key-file second.key").returncode == 0)
+        self.wait_for(["unsealed"])
+
     def test_a_node_adopts_the_seal_file_and_gets_the_rotated_keys(self):
         self.start(2)
         first, second = (node["address"] for node in self.nodes())

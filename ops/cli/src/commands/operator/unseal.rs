@@ -39,7 +39,8 @@ pub(crate) struct Unseal {
 impl Unseal {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let nodes = nodes::selected(session, self.node.as_ref()).await?;
-        let before = standings(&nodes).await;
+        // A node that is still being sealed would be skipped, and stay sealed.
+        let before = settled(&nodes, "sealing", &[]).await;
         let sealed = before.iter().filter(|(_, standing)| standing.as_ref().is_ok_and(|status| status.phase == "sealed"));
         let sealed: Vec<&Node> = sealed.map(|(node, _)| node).collect();
         if sealed.is_empty() {
@@ -58,7 +59,7 @@ impl Unseal {
                 }
             }
         }
-        let after = settled(&nodes, &asked).await;
+        let after = settled(&nodes, "unsealing", &asked).await;
         show(session, &after)?;
         refused.map_or_else(|| check_reached(&before), Err)
     }
@@ -100,16 +101,15 @@ fn check_reached(standings: &[Standing]) -> Result<(), Failure> {
         .next("the other nodes are not affected; unseal each missing node with --node when it is running"))
 }
 
-/// Where the nodes stand once none of them is between two phases, nor waits for an answer of the service that it was to ask.
-async fn settled(nodes: &[Node], asked: &[Option<u64>]) -> Vec<Standing> {
+/// Where the nodes stand once none of them is in the phase `transition`, nor waits for an answer of the service that it was to ask.
+async fn settled(nodes: &[Node], transition: &str, asked: &[Option<u64>]) -> Vec<Standing> {
     let deadline = Instant::now() + STARTING;
     loop {
         let now = standings(nodes).await;
         let between = now.iter().any(|(node, standing)| {
             standing.as_ref().is_ok_and(|status| match status.phase.as_str() {
-                "unsealing" => true,
                 "sealed" => asked.contains(&node.id) && status.trouble.is_empty(),
-                _ => false,
+                phase => phase == transition,
             })
         });
         if !between || Instant::now() > deadline {
