@@ -88,7 +88,7 @@ class Exposures(Case):
 
     def read_with_other_names(self):
         self.sh("""set -e
-            holdfast policy put delegate --allow '*:*:read,tokens'
+            holdfast policy put delegate --allow '*:*:read,tokens,identities'
             for name in archived later recent; do holdfast put by/$name --generate 32; done
             holdfast token create cleo --policy delegate --out cleo.token
             holdfast token create script --policy delegate --token-file cleo.token --out script.token

@@ -206,7 +206,7 @@ impl Node {
         features.attach(&parts::for_features(&config, &health, &saving, &seal_desk));
         let client_address = client_listener.local_addr().map_err(failed("listen.client"))?;
         seal_desk.unsealed(local.custody.clone(), local.sealing.clone());
-        let (seal, to_flush) = (parts::seal_service(&config, &seal_desk, &door, &replica), Arc::downgrade(&saving));
+        let (seal, to_flush) = (parts::seal_service((&config, &ambient), &seal_desk, &door, &replica), Arc::downgrade(&saving));
         let services = Services { door, replica: replica.clone(), seal, rotation, saving, health: health.clone(), silence };
         let serving = Serving::new(services, &promoter, features, &config, Board::new(seal_desk, &config.node.zone));
         let (routes, Opened { wal, journal, index, materializer, stores, digests, .. }) = (serving.routes.clone(), opened);

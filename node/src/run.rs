@@ -96,7 +96,8 @@ async fn serve_fenced(
     tracing::error!("{reason}");
     say(&reason);
     health.board.set_fenced(reason);
-    let port = SealedPort::open(config, &listener, desk, health.board.without_node(), MemberList::new(config, None))?;
+    let port =
+        SealedPort::open(config, &listener, desk, health.board.without_node(), MemberList::new(config, &*ambient.disk, None))?;
     tokio::select! {
         () = stop => port.close().await,
         () = wait_until_unfenced(config, ambient) => return Err(ServerError::FenceChanged),
@@ -117,7 +118,7 @@ async fn serve_phases(
     let (mut again, mut failed_promotion) = (None, None);
     let (mut disk, mut by_itself) = (DiskSpace::of(&config), true);
     let sealed_port = |members| SealedPort::open(&config, &listener, desk.clone(), health.board.without_node(), members);
-    let mut sealed = sealed_port(MemberList::new(&config, None))?;
+    let mut sealed = sealed_port(MemberList::new(&config, &*ambient.disk, None))?;
     loop {
         // It may take long until somebody unseals it, a long log is read, or another member gives what is lacking. Nothing is promised before.
         let starting = async {
@@ -137,7 +138,7 @@ async fn serve_phases(
         say(&format!("node {} answers clients at https://{}", node.id(), node.client_address()));
         let ended = run(&mut node, read_node, &desk, &mut stop).await;
         health.board.set(None);
-        let members = MemberList::new(&config, Some(node.replica())).frozen();
+        let members = MemberList::new(&config, &*ambient.disk, Some(node.replica())).frozen();
         match ended {
             End::Promoted(restart) => {
                 again = Some(node.unsealed());

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
+pub use crate::secret::{Expectation, Selection};
 pub use crate::token::TokenWish;
 
 /// One request.
@@ -229,26 +230,6 @@ pub enum Upkeep {
     Rotation(Box<RotationUpkeep>),
     /// Every area that came later.
     Area(AreaUpkeep),
-}
-
-/// What must be true of a path for a write to count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Expectation {
-    /// It holds no live secret.
-    Absent,
-    /// Its newest version is this.
-    Version(u64),
-}
-
-/// Which versions.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Selection {
-    /// The newest.
-    Newest,
-    /// These.
-    These(Vec<u64>),
-    /// All of them.
-    All,
 }
 
 /// One change of a transaction.

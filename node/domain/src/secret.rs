@@ -1,8 +1,10 @@
 //! A secret and its versions, as the state keeps them.
 
 pub mod sealed;
+mod selection;
 mod stored_about;
 
+pub use selection::{Expectation, Selection};
 pub use stored_about::StoredAbout;
 
 use crate::ids::{PrincipalName, Revision, SecretId, SecretPath, Stamp};

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::RealDisk;
+use storage::Disk;
 
 /// After this long without contact with a quorum, the list may be outdated.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -24,10 +24,10 @@ pub struct MemberList {
 
 impl MemberList {
     /// `replica` is `None` on a node that is not unsealed.
-    pub fn new(config: &Config, replica: Option<&Replica>) -> Arc<MemberList> {
+    pub fn new(config: &Config, disk: &dyn Disk, replica: Option<&Replica>) -> Arc<MemberList> {
         let data = &config.node.data;
         let planned = || serde_json::from_slice(&std::fs::read(data.join(PLAN_FILE)).ok()?).ok();
-        let saved = address_book::read(&RealDisk, data).ok().or_else(planned).unwrap_or_default();
+        let saved = address_book::read(disk, data).ok().or_else(planned).unwrap_or_default();
         Arc::new(MemberList {
             own_id: config.node.id,
             listen_address: config.listen.client.clone(),

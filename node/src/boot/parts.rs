@@ -206,8 +206,13 @@ pub(super) fn open_health(
 }
 
 /// The seal's service of an unsealed node.
-pub(super) fn seal_service(config: &Config, desk: &Arc<SealDesk>, door: &Arc<ServiceContext>, replica: &Replica) -> SealService {
-    SealService { desk: desk.clone(), door: Some(door.clone()), members: MemberList::new(config, Some(replica)) }
+pub(super) fn seal_service(
+    (config, ambient): (&Config, &Ambient),
+    desk: &Arc<SealDesk>,
+    door: &Arc<ServiceContext>,
+    replica: &Replica,
+) -> SealService {
+    SealService { desk: desk.clone(), door: Some(door.clone()), members: MemberList::new(config, &*ambient.disk, Some(replica)) }
 }
 
 /// What features get once the rest of the node exists.

@@ -204,12 +204,9 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
     let mut session = match &cli.command {
         // These need no settings, and work where a profile is broken: a ticket says itself where its cluster is, and the user who owns a
         // node's data may not read the profile of whoever became him.
-        Command::Completion(_)
-        | Command::Man(_)
+        Command::Program(_)
         | Command::Init(_)
         | Command::Install(_)
-        | Command::Version
-        | Command::ExitCodes
         | Command::Session(commands::session::Command::Prune { follow: Some(_) })
         | Command::Cluster(cluster::Command::Join(_))
         | Command::Operator(operator::Command::Recover(_)) => Session::offline(&cli.globals),

@@ -70,7 +70,7 @@ use clap::Subcommand;
 use proto_client::{Client, v1};
 
 use crate::{
-    exit::{self, Doing, Failure},
+    exit::{Doing, Failure},
     output,
     secret_path::{may_be_environment, relative},
     settings::Session,
@@ -271,15 +271,8 @@ commands! {
     /// Initialize, seal, unseal, rekey and recover a cluster.
     #[command(subcommand)]
     Operator(operator::Command),
-    /// Print the completion script of a shell.
-    Completion(program::Completion),
-    /// Write the manual pages to a folder.
-    Man(program::Man),
-    /// Print the version.
-    Version,
-    /// Explain the exit codes.
-    #[command(name = "exit-codes", long_about = exit::TABLE)]
-    ExitCodes,
+    #[command(flatten)]
+    Program(program::Command),
 }
 
 /// Does what the command says. `tree` gives the whole command line, for the manual.
@@ -347,11 +340,8 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Ssh(command) => command.run(session).await,
         Command::Key(command) => command.run(session).await,
         Command::Operator(command) => command.run(session).await,
-        Command::Completion(command) => command.run(session),
-        Command::Man(command) => command.run(session, tree()),
         Command::Update(command) => command.run(session).await,
-        Command::Version => program::version(session),
-        Command::ExitCodes => session.out.text(&format!("{}\n", exit::TABLE)),
+        Command::Program(command) => command.run(session, tree),
     }
 }
 

@@ -19,6 +19,30 @@ Examples:
 
 Environments, folders and secrets are completed, too: `holdfast` asks the cluster for their names, which the audit log records.";
 
+#[derive(clap::Subcommand)]
+pub(crate) enum Command {
+    /// Print the completion script of a shell.
+    Completion(Completion),
+    /// Write the manual pages to a folder.
+    Man(Man),
+    /// Print the version.
+    Version,
+    /// Explain the exit codes.
+    #[command(name = "exit-codes", long_about = crate::exit::TABLE)]
+    ExitCodes,
+}
+
+impl Command {
+    pub(crate) fn run(self, session: &Session, tree: fn() -> clap::Command) -> Result<(), Failure> {
+        match self {
+            Command::Completion(command) => command.run(session),
+            Command::Man(command) => command.run(session, tree()),
+            Command::Version => version(session),
+            Command::ExitCodes => session.out.text(&format!("{}\n", crate::exit::TABLE)),
+        }
+    }
+}
+
 /// Prints the completion script of a shell.
 #[derive(Args)]
 #[command(after_help = COMPLETION_EXAMPLES)]
@@ -55,7 +79,7 @@ impl Man {
 }
 
 /// Prints the version.
-pub(crate) fn version(session: &Session) -> Result<(), Failure> {
+fn version(session: &Session) -> Result<(), Failure> {
     let version = env!("CARGO_PKG_VERSION");
     session.out.show(&json!({ "version": version }), |out| writeln!(out, "holdfast {version}"))
 }

@@ -1,10 +1,9 @@
 //! What a request does to one secret.
 
-use crate::command::{Command, Expectation, Selection};
 use crate::guard::Difference;
-use crate::ids::{EnvironmentName, SecretId, SecretPath, Stamp};
+use crate::ids::{SecretId, SecretPath, Stamp};
 use crate::sealed::{Held, Sealed};
-use crate::secret::{AboutChange, Secret};
+use crate::secret::{AboutChange, Expectation, Secret, Selection};
 use serde::{Deserialize, Serialize};
 
 /// The change of one secret, without its value.
@@ -62,26 +61,6 @@ impl ChangeItem {
     pub fn changed_paths(&self) -> impl Iterator<Item = &SecretPath> {
         let target = if let Step::Move { to } = &self.step { Some(to) } else { None };
         std::iter::once(&self.path).chain(target)
-    }
-
-    /// The command that makes the change. `None` if it needs a value that `prepared` lacks.
-    pub(crate) fn command(&self, environment: &EnvironmentName, prepared: &Prepared) -> Option<Command> {
-        let (environment, path) = (environment.clone(), self.path.clone());
-        let Prepared { sealed, held, .. } = prepared.clone();
-        let expect = Some(self.reviewed.map_or(Expectation::Absent, |reviewed| Expectation::Version(reviewed.newest)));
-        Some(match self.step.clone() {
-            Step::Put(about) => Command::Put { environment, path, sealed: sealed?, expect, about, patch: false },
-            Step::Patch => {
-                Command::Put { environment, path, sealed: sealed?, expect, about: AboutChange::default(), patch: true }
-            }
-            Step::Rollback { to } => Command::Rollback { environment, path, to, sealed: sealed?, expect },
-            Step::Copy { from } => Command::Copy { environment, from, to: path, sealed: sealed?, expect },
-            Step::Delete(versions) => Command::Delete { environment, path, versions },
-            Step::Undelete(versions) => Command::Undelete { environment, path, versions },
-            Step::Destroy(versions) => Command::Destroy { environment, path, versions },
-            Step::Metadata(about) => Command::SetMetadata { environment, path, about, held },
-            Step::Move { to } => Command::Move { environment, from: path, to, held },
-        })
     }
 
     pub(super) fn size_hint(&self) -> usize {

@@ -3,6 +3,7 @@
 use crate::areas::AreaEvent;
 use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared, Reviewed, Step};
 use crate::areas::exposures::{Access, ExposuresEvent, Fact, VersionId};
+use crate::command::{Command, Expectation};
 use crate::decide::areas::stores;
 use crate::decide::secrets::check_expectation;
 use crate::decide::{Answer, Desk, decide_first, new_names};
@@ -14,6 +15,7 @@ use crate::policy::Capability;
 use crate::policy::vault_settings::is_setting;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
+use crate::secret::AboutChange;
 use crate::state::State;
 use std::collections::BTreeSet;
 
@@ -148,4 +150,26 @@ fn check_shape(environment: &EnvironmentName, items: &[ChangeItem], prepared: &[
         }
     }
     Ok(())
+}
+
+impl ChangeItem {
+    /// The command that makes the change. `None` if it needs a value that `prepared` lacks.
+    pub(crate) fn command(&self, environment: &EnvironmentName, prepared: &Prepared) -> Option<Command> {
+        let (environment, path) = (environment.clone(), self.path.clone());
+        let Prepared { sealed, held, .. } = prepared.clone();
+        let expect = Some(self.reviewed.map_or(Expectation::Absent, |reviewed| Expectation::Version(reviewed.newest)));
+        Some(match self.step.clone() {
+            Step::Put(about) => Command::Put { environment, path, sealed: sealed?, expect, about, patch: false },
+            Step::Patch => {
+                Command::Put { environment, path, sealed: sealed?, expect, about: AboutChange::default(), patch: true }
+            }
+            Step::Rollback { to } => Command::Rollback { environment, path, to, sealed: sealed?, expect },
+            Step::Copy { from } => Command::Copy { environment, from, to: path, sealed: sealed?, expect },
+            Step::Delete(versions) => Command::Delete { environment, path, versions },
+            Step::Undelete(versions) => Command::Undelete { environment, path, versions },
+            Step::Destroy(versions) => Command::Destroy { environment, path, versions },
+            Step::Metadata(about) => Command::SetMetadata { environment, path, about, held },
+            Step::Move { to } => Command::Move { environment, from: path, to, held },
+        })
+    }
 }

@@ -1,15 +1,15 @@
 //! Background work and metrics of change requests. Their service is in `node-services`, beside the writes that it shares its parsers with.
 
+mod metrics;
+
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_core::engine::{Engine, View};
 use node_domain::State;
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::changes::{ChangeRequest, ChangesUpkeep};
 use node_domain::ids::Stamp;
-use node_services::counted::{Metric, gauge};
-use node_services::request::ServiceContext;
+use node_services::counted::Metric;
 use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
-use std::sync::Arc;
 use std::time::Duration;
 
 const UPKEEP: PeriodicTask = PeriodicTask {
@@ -17,11 +17,6 @@ const UPKEEP: PeriodicTask = PeriodicTask {
     period: Duration::from_secs(5),
     failed: "a change request could not be expired or re-encrypted",
 };
-
-const METRICS: &[Metric] = &[
-    gauge("holdfast_change_requests_open", "", "Change requests that wait to be approved or applied"),
-    gauge("holdfast_change_request_oldest_seconds", "", "Age of the oldest open change request; 0 if there is none"),
-];
 
 pub(crate) struct Changes(FeatureContext);
 
@@ -31,7 +26,7 @@ impl Feature for Changes {
     }
 
     fn metrics() -> &'static [Metric] {
-        METRICS
+        metrics::METRICS
     }
 
     fn tasks(&self) -> Vec<BackgroundTask> {
@@ -39,7 +34,7 @@ impl Feature for Changes {
         let steps = move |engine: &Engine, view: &View| plan(engine, &view.state, services.authn.clock.log_time(&view.state));
         vec![
             Box::pin(run_periodically(self.0.services.engine.clone(), self.0.replica.clone(), UPKEEP, steps)),
-            Box::pin(report_metrics(self.0.services.clone())),
+            Box::pin(metrics::update_gauges(self.0.services.clone())),
         ]
     }
 }
@@ -63,20 +58,4 @@ fn rewraps(engine: &Engine, state: &State, request: &ChangeRequest) -> Vec<Chang
         Some(ChangesUpkeep::Rewrap { id, item, sealed: Box::new(rewrapped.ok()??) })
     });
     steps.collect()
-}
-
-async fn report_metrics(services: Arc<ServiceContext>) {
-    loop {
-        set_gauges(&services);
-        tokio::time::sleep(UPKEEP.period).await;
-    }
-}
-
-fn set_gauges(services: &ServiceContext) {
-    let view = services.view();
-    let now = services.authn.clock.log_time(&view.state);
-    let open: Vec<_> = view.state.areas().changes.requests().filter(|request| request.is_open(now)).collect();
-    let oldest_ms = open.first().map_or(0, |oldest| now.as_ms().saturating_sub(oldest.created.as_ms()));
-    metrics::gauge!("holdfast_change_requests_open").set(open.len() as f64);
-    metrics::gauge!("holdfast_change_request_oldest_seconds").set(oldest_ms as f64 / 1000.0);
 }
