@@ -75,14 +75,10 @@ BUILT_IN_CONTROLS = {
     "fbfbb6fe5e75c1064dc3d585f378945087c2d0b4b398b6c547c84dd082777164",  # hipaa, format 2
     "68cdb64f58c409baa774cf73d8987a33d405c689ceb8ae6e708e277b9d2e74f4",  # pci, format 2
     "dc61a06ce54c9dd6b9c07c8e09214c1c30660361388db9109c7a810fbd1ee8b4",  # gdpr, format 2
-    "314b00478b5e1e39d5bce4fc0bba981e9dab89a5c4b4c518cf30ced26cbf7b5e",  # soc2, format 2
-    "0dc037ddb33c4d9f51f88b83449e00f82b9051925f66808edce9fc19e18ad5e0",  # hipaa, format 2
-    "72c6bbc24bc536db9d999394d46b4d43d82e11caf005c8d4b5538dcc3a7a9a70",  # pci, format 2
-    "85a93e76ebde1b8828df5fb6cc99c8ede26c1d5c2957ed9ac7932b41f311c1fe",  # gdpr, format 2
-    "8ea5a0c5869ebc950fef1fa03349e8fc46b0f91226e82b89304141f085694ec0",  # hipaa, format 2
-    "15997fd61d1ca2db2fcefdaa9db2bdbb51e0bab416a6a05a6ef44d463825af10",  # gdpr, format 2
     "adb785387a00cb1ea8d23d5cb4267e7ab777699d1e4e25aea8b82b481fdb1f7f",  # soc2, format 2
+    "8ea5a0c5869ebc950fef1fa03349e8fc46b0f91226e82b89304141f085694ec0",  # hipaa, format 2
     "1afd37c9b2c5699664a1484a3b13b34ea3f7ff61984be86696ce9124836484d0",  # pci, format 2
+    "15997fd61d1ca2db2fcefdaa9db2bdbb51e0bab416a6a05a6ef44d463825af10",  # gdpr, format 2
 }
 
 
