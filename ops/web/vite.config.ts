@@ -7,6 +7,6 @@ export default defineConfig({
   build: {
     modulePreload: false,
     assetsInlineLimit: 0,
-    rolldownOptions: { output: { entryFileNames: "app.js", assetFileNames: "app[extname]" } },
+    rolldownOptions: { output: { entryFileNames: "app.js", chunkFileNames: "[name].js", assetFileNames: "app[extname]" } },
   },
 });

@@ -1,8 +1,8 @@
 // The parts that an invitation and the account page share.
-import { useMemo } from "preact/hooks";
-import { encode } from "uqr";
 import { Field, type FormValues } from "../../components/Form";
+import { Loading } from "../../components/Problem";
 import { CopyButton } from "../../components/Text";
+import { useQuery } from "../../lib/hooks";
 import { download } from "../../lib/values";
 
 export function NewPasswordFields() {
@@ -23,8 +23,9 @@ export const codeOf = (form: FormValues): string => form.raw("code").replaceAll(
 
 /** Black on white in both themes, because not every scanner reads an inverted code. */
 function QrCode({ text }: { text: string }) {
-  const { size, data } = useMemo(() => encode(text, { ecc: "M", border: 4 }), [text]);
-  const modules = data.flatMap((row, y) => row.map((isDark, x) => (isDark ? `M${x} ${y}h1v1h-1z` : "")));
+  const { data, error } = useQuery(text, async () => (await import("../../lib/qr")).qrCode(text));
+  if (!data) return error ? <p class="muted">The QR code could not be loaded. Enter the key instead.</p> : <Loading />;
+  const { size, path } = data;
   return (
     <svg
       class="qr-code"
@@ -34,7 +35,7 @@ function QrCode({ text }: { text: string }) {
       shape-rendering="crispEdges"
     >
       <rect width={size} height={size} fill="#fff" />
-      <path d={modules.join("")} fill="#000" />
+      <path d={path} fill="#000" />
     </svg>
   );
 }
