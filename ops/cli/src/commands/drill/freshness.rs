@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use proto_client::v1;
+use tokio::time::{Instant, sleep};
 
 use super::{report::Report, scratch::Restored};
 use crate::{
@@ -13,16 +14,21 @@ use crate::{
 
 pub(super) const STEP: &str = "the backup is up to date";
 const SAME_HISTORY: &str = "the restored record has the same chain hash in the running cluster";
+/// An election or one slow upload must not fail a drill, because that raises an alert.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+const RECOVERY_POLL: Duration = Duration::from_secs(3);
 
 /// Asks the running cluster what it has saved. That precedes the restore, so that the cluster's own location has at least as much.
 pub(super) async fn ask_cluster(session: &Session) -> Result<v1::ListSnapshotsResponse, Failure> {
-    session
-        .client()
-        .await?
-        .snapshots()
-        .list(v1::ListSnapshotsRequest {})
-        .await
-        .doing(|| "ask the cluster for its newest snapshot".to_owned())
+    let (client, deadline) = (session.client().await?, Instant::now() + RECOVERY_TIMEOUT);
+    loop {
+        let listed = client.snapshots().list(v1::ListSnapshotsRequest {}).await;
+        let listed = listed.doing(|| "ask the cluster for its newest snapshot".to_owned())?;
+        if !listed.failing || deadline <= Instant::now() {
+            return Ok(listed);
+        }
+        sleep(RECOVERY_POLL).await;
+    }
 }
 
 /// Compares the restored record with the cluster's snapshots, and its age with `max_age`.
@@ -57,7 +63,9 @@ pub(super) fn check(
             (Duration::from_millis(age_ms) > max_age && !has_everything)
                 .then(|| format!("its newest record is {} old", time::span(age_ms)))
         }
-        (Some(cluster), None) if cluster.failing => Some("the cluster fails to save its changes".to_owned()),
+        (Some(cluster), None) if cluster.failing => {
+            Some("the cluster fails to save its changes; `holdfast cluster health` says why".to_owned())
+        }
         (Some(cluster), None) => {
             // A snapshot that a caller has just downloaded may be ahead of the backup location.
             let expected = cluster.saved_revision.min(in_location.unwrap_or(u64::MAX));
