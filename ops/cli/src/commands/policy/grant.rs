@@ -28,7 +28,7 @@ pub(crate) struct Grant {
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     duration: Option<u64>,
     /// Ask to create it with these policies yourself, or to issue its credentials or add members.
-    #[arg(long, requires = "propose", conflicts_with = "duration")]
+    #[arg(long, requires_all = ["propose", "to"], conflicts_with = "duration")]
     delegate: bool,
     #[command(flatten)]
     proposal: Proposal,
