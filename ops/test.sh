@@ -71,7 +71,7 @@ phase_drills() {
     cluster-tests/drills/import-vault.sh
     logged cluster-tests/drills/break-glass.sh
     python3 -B cluster-tests/drills/region_loss.py
-    HOLDFAST_TEST_ROUNDS=2 logged python3 -B -m unittest discover -s cluster-tests/recovery -k RandomHistory -k test_owner
+    HOLDFAST_TEST_ROUNDS=2 logged python3 -B -m unittest discover -s cluster-tests/recovery -k RandomHistory -k test_owner -k FailingUploads
     cluster-tests/drills/chaos-smoke.sh 20s regions
     HOLDFAST_VISITS=131 logged cluster-tests/journeys/run.sh -k ten_years
     HOLDFAST_INSTALL_KILLS=3 logged cluster-tests/journeys/run.sh -k killed_again

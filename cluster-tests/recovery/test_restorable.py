@@ -2,10 +2,13 @@
 
 import io
 import json
+import os
 import shutil
 import ssl
 import tarfile
+import threading
 import urllib.request
+from unittest import skipUnless
 
 from support import Case, damage, until
 
@@ -108,3 +111,20 @@ class Restorable(Case):
         for length in [0, 1, 20, 600, len(saved) // 3]:
             file.write_bytes(saved[:length])
             self.assertEqual(self.live.attempt("snapshot", "verify", file).returncode, 8, length)
+
+
+@skipUnless(os.environ.get("HOLDFAST_TEST_ROUNDS"), "the phase `drills` runs it")
+class FailingUploads(Case):
+    def test_they_fail_a_drill_only_if_they_last(self):
+        live = self.cluster()
+        live.settled(saved=live.put("app/key", "saved"))
+        uploads, aside = self.backups / "continuous", self.home / "aside"
+        uploads.rename(aside)
+        uploads.touch()
+        live.put("app/key", "late")
+        until("uploads fail", lambda: live.json("snapshot", "list")["failing"])
+        self.assertIn("fails to save its changes", str(live.drill(self.backups, "--report-to-cluster")))
+        (link := self.home / "link").symlink_to(aside)
+        threading.Timer(2, link.replace, [uploads]).start()
+        code, report = live.drill(self.backups, "--report-to-cluster")
+        self.assertEqual(code, 0, report)
