@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 /// Words that somebody wants to be remembered.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Words(OrdSet<String>);
+pub struct Words<const KIND: u8>(OrdSet<String>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Said(String);
@@ -36,13 +36,13 @@ impl Recorded for Said {
     }
 }
 
-impl Area for Words {
+impl<const KIND: u8> Area for Words<KIND> {
     type Command = Said;
     type Upkeep = Said;
     type Event = Said;
     type Row = String;
 
-    const ROWS: u8 = 192;
+    const ROWS: u8 = KIND;
 
     fn fold(&mut self, event: &Said, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         if self.0.insert(event.0.clone()).is_some() {
@@ -70,8 +70,8 @@ impl Area for Words {
 }
 
 node_domain::areas! {
-    Words words: Words;
-    Others others: Words;
+    Words words: Words<192>;
+    Others others: Words<193>;
 }
 
 #[test]
