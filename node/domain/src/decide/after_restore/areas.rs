@@ -49,7 +49,8 @@ impl Restore<'_> {
             A::Protection(event) => of_protection(event).map(A::Protection),
             A::People(event) => of_people(event).map(A::People),
             A::Acl(AclEvent::Enforced(_)) | A::Lockout(LockoutEvent::PeriodSet { .. }) => Review,
-            A::Administration(AdministrationEvent::Granted { .. } | AdministrationEvent::Confirmed { .. }) => Lost,
+            A::Administration(AdministrationEvent::Granted { .. }) => Review,
+            A::Administration(AdministrationEvent::Confirmed { .. }) => Lost,
             // The leader removes an expired grant again.
             A::Administration(AdministrationEvent::Ended { .. })
             | A::Archive(ArchiveEvent::Stored { .. })
