@@ -9,8 +9,14 @@ use std::collections::BTreeSet;
 /// Nothing removes their entries. They are large enough for a daily addition over ten years.
 const PERMANENT: [&str; 2] = ["system-key-versions", "distinct-people"];
 /// `create` cannot fill these: it reuses one name, or one person's share is smaller.
-const NOT_FILLED: [&str; 5] =
-    ["break-glass-requests", "emergency-rotations", "failing-rotations", "open-promotions", "pki-authorities"];
+const NOT_FILLED: [&str; 6] = [
+    "break-glass-requests",
+    "emergency-rotations",
+    "failing-rotations",
+    "open-change-requests",
+    "open-promotions",
+    "pki-authorities",
+];
 
 /// How to create and delete the item with a number, from 1.
 pub(super) struct Turnover {
@@ -69,6 +75,7 @@ fn turnovers() -> impl Iterator<Item = &'static Turnover> {
         acl::TURNOVERS,
         audit_streams::TURNOVERS,
         break_glass::TURNOVERS,
+        changes::TURNOVERS,
         exposures::TURNOVERS,
         guard::TURNOVERS,
         identity::capacity::TURNOVERS,

@@ -64,6 +64,25 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     Some((sample, Vec::new()))
 }
 
+pub(super) const TURNOVERS: &[capacity::Turnover] = &[
+    capacity::Turnover {
+        caps: &["open-change-requests"],
+        prepare: |_| {},
+        create: |world, _| world.establish_all([propose_put("pay/new")]),
+        delete: |world, _| world.establish_all([cancel()]),
+    },
+    capacity::Turnover {
+        caps: &["protected-folders"],
+        prepare: |world| team()(world),
+        create: |world, _| world.establish_all([protect("pay/", 1, &[])]),
+        delete: |world, _| {
+            for step in [by("paul", propose_rule(None)), by("bea", approve()), by("paul", apply())] {
+                step(world);
+            }
+        },
+    },
+];
+
 fn team() -> Fact {
     Box::new(|world| {
         world.rule("paul", Some(HOME), "read create update delete governance", "*", false);

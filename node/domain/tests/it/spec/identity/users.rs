@@ -295,6 +295,7 @@ fn nobody_gives_a_user_or_machine_more_than_he_may_himself() {
         .and(done(set_grants("ana", gives(&["of-eve"]))))
         .when("eve", set_grants("ana", gives(&["readers"])))
         .then_denies(told)
+        .and(done(set_machine(&["none"])))
         .when("eve", set_machine(&["readers"]))
         .then_denies(told)
         .when("eve", set_grants("zoe", gives(&["of-eve"])))
