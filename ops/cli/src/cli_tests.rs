@@ -19,7 +19,10 @@ fn a_command_is_the_same_alone_as_in_the_whole_tree() {
     }
     for whole in command().get_subcommands() {
         let part = named_part(&["holdfast".into(), whole.get_name().into()]);
-        assert_eq!(part.get_subcommands().map(described).collect::<Vec<_>>(), [described(whole)]);
+        assert_eq!(part.find_subcommand(whole.get_name()).map(described), Some(described(whole)));
+        // The commands about the program itself are declared together.
+        let is_grouped = <crate::commands::program::Command as clap::Subcommand>::has_subcommand(whole.get_name());
+        assert_eq!(part.get_subcommands().count(), if is_grouped { 4 } else { 1 });
     }
 }
 
