@@ -64,14 +64,14 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     Some((sample, Vec::new()))
 }
 
-pub(super) const TURNOVERS: &[capacity::Turnover] = &[
-    capacity::Turnover {
+pub(super) const TURNOVERS: &[Turnover] = &[
+    Turnover {
         caps: &["open-change-requests"],
         prepare: |_| {},
         create: |world, _| world.establish_all([propose_put("pay/new")]),
         delete: |world, _| world.establish_all([cancel()]),
     },
-    capacity::Turnover {
+    Turnover {
         caps: &["protected-folders"],
         prepare: |world| team()(world),
         create: |world, _| world.establish_all([protect("pay/", 1, &[])]),
