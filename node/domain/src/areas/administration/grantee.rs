@@ -3,8 +3,8 @@
 use crate::areas::entities::Entry;
 use crate::ids::{IdentityName, PrincipalName};
 use crate::limits;
-use crate::quoting::holds_token;
 use crate::rejection::Rejection;
+use crate::token_text::holds_token;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
