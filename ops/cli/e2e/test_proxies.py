@@ -24,7 +24,7 @@ class HttpsProxy(Case):
     def setUp(self):
         super().setUp()
         self.proxy = self.enterContext(ForwardProxy(self.cluster.address(1)))
-        self.variables["HTTPS_PROXY"] = f"http://ana:hunter%402@{self.proxy.address}"
+        self.variables["HTTPS_PROXY"] = f"http://ana:hunter%402@{self.proxy.address}"  # holdfast:allow
         self.closed_port = free_ports(1)[0]
         self.reachable, self.firewalled = (
             f"HOLDFAST_CONFIG={remote_profile(self.cluster, self.home, f'https://{REMOTE_HOST}:{port}')} holdfast env list"
