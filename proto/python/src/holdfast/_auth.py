@@ -6,7 +6,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
-from ._cloud_identity import identity_token
 from ._files import read_text
 
 # A credential is text, a file that contains it, or a function that returns it. The last two are read again for each login.
@@ -88,6 +87,8 @@ class CloudLogin(Login):
     audience: str | None = None
 
     def request(self) -> tuple[str, dict[str, str]]:
+        from ._cloud_identity import identity_token
+
         return JwtLogin(self.issuer, identity_token(self.cloud, self.audience)).request()
 
 
