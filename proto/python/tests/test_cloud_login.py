@@ -8,7 +8,7 @@ import pytest
 from drills.stores.fakes import aws_login, azure_login
 from drills.stores.fakes.service import Response
 from drills.stores.fakes.workloads import APPLICATION, KEYS_PATH, OBJECT_ID, ROLE, SERVICE_ACCOUNT
-from testkit import BIN
+from testkit import BIN, Cluster
 
 import holdfast
 
@@ -75,6 +75,13 @@ class Workload:
         return self.run(
             "login", "--issuer", self.name, "--cloud", self.cloud, *(["--audience", self.audience] if self.audience else [])
         )
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """Each test creates an environment, and the shared node has room for only 256."""
+    with Cluster(1, home=tmp_path_factory.mktemp("clouds")) as cluster:
+        yield cluster
 
 
 @pytest.fixture
