@@ -95,8 +95,8 @@ fn swept(state: &State, context: &Context) -> Vec<Event> {
 }
 
 impl Desk<'_> {
-    /// Nobody gives a login more rights than he has himself. The refusal does not say which policies exist. The entity of whoever logs in
-    /// gives him more, and so does whoever lets him in.
+    /// Checks that the caller may grant all that this login gets, including the policies of its entity. The refusal does not say which
+    /// policies exist.
     pub(super) fn check_giving(&self, grants: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
         let policies: Vec<_> = grants.policies.iter().cloned().chain(self.state.areas.entities.given_by_logins_of(who)).collect();
         self.check_grants_to(Grantee::of_principal(who).as_ref(), &policies, &grants.roles, DELEGATE)?;
