@@ -1,9 +1,11 @@
 //! The targets, one file for what belongs together.
 
 mod api;
+mod audit_files;
 mod aws_files;
 mod aws_login;
 mod certificates;
+mod cloud_credentials;
 mod connection_strings;
 mod external;
 mod files;
@@ -61,6 +63,7 @@ pub(crate) const ALL: &[Target] = &[
     target("snapshot-archive", snapshot_archive::run, snapshot_archive::seeds, PLAIN),
     target("backup-entry", snapshots::entry, snapshots::entries, PLAIN),
     target("succession", snapshots::succession, snapshots::successions, PLAIN),
+    target("audit-files", audit_files::run, audit_files::seeds, PLAIN),
     target("seal-file", seals::file, seals::files, PLAIN),
     target("shares", seals::shares, seals::share_texts, PLAIN),
     target("sealed-blobs", seals::blobs, seals::blob_seeds, PLAIN),
@@ -88,6 +91,7 @@ pub(crate) const ALL: &[Target] = &[
     target("ldap-names", external::ldap, external::ldap_seeds, PLAIN),
     target("aws-files", aws_files::run, aws_files::seeds, PLAIN),
     target("aws-login", aws_login::run, aws_login::seeds, PLAIN),
+    target("cloud-credentials", cloud_credentials::run, cloud_credentials::seeds, PLAIN),
     target("forwarded-for", forwarded_for::run, forwarded_for::seeds, PLAIN),
     target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, PLAIN),
     target("rest", rest::run, rest::seeds, BOUNDED),

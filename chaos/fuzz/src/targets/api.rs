@@ -43,7 +43,9 @@ const SETTINGS: [&str; 7] = [
     "log.level=off",
 ];
 /// Calls that reach out, or end or change the node itself: they are asked by somebody who may do nothing, so that only parsing is reached.
-const POWERLESS: [&str; 29] = [
+const POWERLESS: [&str; 30] = [
+    // Its payload can be the request of another call in this list.
+    "/holdfast.v1.Edits/Apply",
     "/holdfast.v1.AuditStreams/Put",
     "/holdfast.v1.Connections/Put",
     "/holdfast.v1.Pipelines/Put",

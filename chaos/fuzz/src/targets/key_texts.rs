@@ -3,6 +3,7 @@
 use crate::input::text;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use node::fuzzing::{SshPublicKey, TransitBackup, pem_certificate};
+use node_services::{authn::jwt, pki};
 
 /// The input is also tried in base64, so that mutations reach the binary formats.
 pub(super) fn run(bytes: &[u8]) {
@@ -10,6 +11,8 @@ pub(super) fn run(bytes: &[u8]) {
     let pem = format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n");
     for text in [text(bytes), &encoded, &pem] {
         drop((SshPublicKey::parse(text), TransitBackup::parse(text), pem_certificate(text)));
+        // The posture check looks for expiry dates in every stored value.
+        drop((pki::validity_ms(text), jwt::said(text)));
     }
 }
 

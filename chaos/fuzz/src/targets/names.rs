@@ -1,6 +1,7 @@
 //! Names, paths, patterns, hours and words, as people write them in every request.
 
 use crate::input::text;
+use node_domain::areas::{administration::Grantee, changes::Exception, exposures::ExposureCause};
 use node_domain::guard::{AlertKind, Classes, Reuse, Severity};
 use node_domain::identity::NameGlob;
 use node_domain::ids::{
@@ -55,6 +56,7 @@ fn one(line: &str) {
     drop((EnvironmentName::parse(line), IdentityName::parse(line), PolicyName::parse(line), PrincipalName::parse(line)));
     drop((RoleName::parse(line), RuleName::parse(line), SinkName::parse(line), SecretType::parse(line)));
     drop((Capability::parse(line), Capabilities::parse(line.split(',')), Classes::parse(line.split(','))));
+    drop((Grantee::parse(line), Exception::parse(line), ExposureCause::parse(line)));
     let _ = (AlertKind::parse(line), Severity::parse(line), Reuse::parse(line));
     drop(line.parse::<u16>().map(Operation::try_from));
     let _ = node::fuzzing::is_address_of_keys(line);
@@ -63,6 +65,7 @@ fn one(line: &str) {
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let texts = [
         "db/password\ndb/*\n+/password\n*",
+        "user/ana\ngroup/on call\ncert-role/web\nroute:eu\nschedule:db/\nschedule:type:password",
         "mon-fri/08:00-18:00\n22:00-06:00\nsat,sun/00:00-24:00",
         "0123456789abcdef01234567\nproduction\nread,write",
         "*.example.com\nspiffe://example.com/*\nana@example.com\na.example.com",

@@ -9,7 +9,7 @@ use proto_record::leaf::{Leaf, Outcome};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Bytes of every event, batch and leaf that was ever released.
-const GOLDEN: [&str; 10] = [
+const GOLDEN: [&str; 14] = [
     include_str!("../../../../node/domain/tests/golden/events.txt"),
     include_str!("../../../../node/domain/tests/golden/identity_events.txt"),
     include_str!("../../../../node/domain/tests/golden/guard_events.txt"),
@@ -20,6 +20,10 @@ const GOLDEN: [&str; 10] = [
     include_str!("../../../../node/domain/tests/golden/left_pieces.txt"),
     include_str!("../../../../node/domain/tests/golden/members_events.txt"),
     include_str!("../../../../node/domain/tests/golden/recovery_events.txt"),
+    include_str!("../../../../node/domain/tests/golden/administration.txt"),
+    include_str!("../../../../node/domain/tests/golden/changes.txt"),
+    include_str!("../../../../node/domain/tests/golden/exposures.txt"),
+    include_str!("../../../../node/domain/tests/golden/people.txt"),
 ];
 
 /// The bytes in the golden files.

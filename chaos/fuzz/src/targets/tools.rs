@@ -116,6 +116,7 @@ pub(super) fn tickets() -> Vec<Vec<u8>> {
         server_name: server_name.map(str::to_owned),
         authority: "-----BEGIN CERTIFICATE-----".to_owned(),
         token: "hfw_0123".to_owned().into(),
+        auto_promote: false,
         has_setup_code: false,
         has_public_certificate: false,
     };
