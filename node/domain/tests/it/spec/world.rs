@@ -124,14 +124,20 @@ impl World {
 
     /// As `when`, for a thousand of them: it is done, and what must always be so is not looked at.
     pub(crate) fn when_unchecked(mut self, who: &str, request: Request) -> World {
+        self.head.stop_comparing();
+        self.succeed_in_place(who, request);
+        self
+    }
+
+    /// Keeps no copy of the earlier state, so `apply` need not copy what it changes.
+    fn succeed_in_place(&mut self, who: &str, request: Request) -> Answer {
         let drawn = self.draw();
         let ask = self.next_ask(None, who, u128::from(drawn).to_be_bytes(), drawn);
-        let command = request(&mut self);
-        self.head.stop_comparing();
+        let command = request(self);
         let (decision, answer) = self.head.decide(self.now, ask, command).expect("what is decided fits");
         self.state.apply(&decision).expect("what is decided fits");
-        answer.expect("it should be done");
-        self
+        assert_eq!(self.head.revision(), self.state.revision());
+        answer.expect("it should be done")
     }
 
     /// As if these records had been made, by nobody: for worlds that would take ten thousand requests.
@@ -200,6 +206,9 @@ impl World {
     }
 
     pub(crate) fn establish_as(&mut self, who: &str, command: Command) -> Answer {
+        if !self.is_compared {
+            return self.succeed_in_place(who, Box::new(|_| command));
+        }
         let world = std::mem::replace(self, newborn());
         let asked = world.when(who, Box::new(|_| command));
         let answer = asked.answer.expect("the facts of a world come true");
