@@ -6,8 +6,8 @@
 //! - Entries: a majority has to have each at once, and the nodes whose callers wait for it. For any other node, one message and one sync take the
 //!   place of several. If a node of the majority fails, this one has the entries a few milliseconds later, and can take its place.
 //!
-//! Entries that change the state go to all nodes at once. The news of their commit waits a moment for the next ones of the same caller.
-//! Standbys are the exception: no commit waits for them, so they get everything in groups unless their own callers wait.
+//! Entries that change the state, and the news of their commit, wait least: only for the next ones of the same caller.
+//! No commit waits for standbys, so they get everything in groups unless their own callers wait.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -32,7 +32,7 @@ use crate::{
 
 /// How long news waits for entries to go along with.
 const NEWS_WAIT: Duration = Duration::from_millis(10);
-/// The same for news of a change. A caller who goes on writing is back before that.
+/// The same for a change and its news. A caller who goes on writing is back before that.
 const CHANGE_WAIT: Duration = Duration::from_millis(2);
 /// How long entries wait for more. Callers notice it when a node of the majority fails.
 const ENTRIES_WAIT: Duration = Duration::from_millis(5);
@@ -93,7 +93,7 @@ impl AwaitedCommits {
     /// Says who waits for the payload that is proposed next. Every payload has to be announced, or none.
     pub fn expect_next(&self, Interest { is_change, asking, listening }: Interest) -> AwaitedCommit {
         let mut payloads = self.0.lock();
-        let majority = payloads.voters.as_ref().filter(|_| !is_change).and_then(|voters| voters.majority_with(&asking));
+        let majority = payloads.voters.as_ref().and_then(|voters| voters.majority_with(&asking));
         let all = || asking.iter().copied().map(Some).chain([None]).collect();
         let takers: Vec<Who> = majority.map_or_else(all, |nodes| nodes.into_iter().map(Some).collect());
         let listeners: Vec<Who> = listening.into_iter().map(Some).chain(is_change.then_some(None)).collect();
@@ -344,6 +344,15 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_change_goes_to_a_majority_at_once_and_to_the_others_soon() {
+        let awaited = AwaitedCommits::default();
+        awaited.know(voters());
+        let patience = |node| Joined::new(futures::stream::empty(), node, awaited.clone()).patience(&request(&[5], 4));
+        let _change = awaited.expect_next(change());
+        assert_eq!([2, 3].map(patience), [Some(CHANGE_WAIT), None]);
+    }
+
+    #[tokio::test]
     async fn a_standby_gets_changes_in_groups_unless_its_own_callers_wait() {
         let awaited = AwaitedCommits::default();
         awaited.set_standbys(BTreeSet::from([4]));
@@ -367,7 +376,7 @@ mod tests {
         send(request(&[6, 7], 5));
         assert!(joined.next().now_or_never().is_none());
         assert_eq!(told(joined.next().await), Some((3, 5)), "a majority may wait for them after all");
-        for interest in [asked_at(2), heard_at(2), change()] {
+        for interest in [asked_at(2), heard_at(2), Interest { is_change: true, ..heard_at(2) }] {
             send(request(&[8], 7));
             assert!(joined.next().now_or_never().is_none());
             let awaited = awaited.expect_next(interest);
