@@ -18,6 +18,7 @@ pub mod memory;
 mod read_node;
 pub mod restore_summary;
 pub mod run;
+pub mod runtime;
 mod serve;
 pub mod service_manager;
 pub mod signals;

@@ -16,6 +16,7 @@ use node::logging::Outlet;
 use node::members::moved;
 use node::restore;
 use node::run::{ServerError, run_again, serve};
+use node::runtime::Runtime;
 use node::service_manager::ServiceManager;
 use node::signals::{self, asked_to_stop};
 use std::io::Write;
@@ -248,13 +249,8 @@ fn say(text: &str) {
     let _ = writeln!(out, "{text}").and_then(|()| out.flush());
 }
 
-fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
-    tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .thread_keep_alive(node::memory::IDLE_THREAD)
-        .on_thread_park(node::memory::trim_if_due)
-        .build()
-        .map_err(failed)
+fn runtime() -> Result<Runtime, Failure> {
+    Runtime::start().map_err(failed)
 }
 
 /// Variables of this process; those of others may be no text. A key that systemd hands over is used where no variable names another.
