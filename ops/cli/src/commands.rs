@@ -382,18 +382,28 @@ async fn all_below(
     prefix: &str,
     include_deleted: bool,
 ) -> Result<Vec<v1::SecretSummary>, Failure> {
+    list_below(client, environment, prefix, v1::ListRequest { include_deleted, ..Default::default() }, |entry| entry.secret).await
+}
+
+/// What `select` keeps of each entry, from all pages of a recursive listing.
+async fn list_below<T>(
+    client: &Client,
+    environment: &str,
+    prefix: &str,
+    options: v1::ListRequest,
+    select: impl Fn(v1::ListEntry) -> Option<T>,
+) -> Result<Vec<T>, Failure> {
     let mut request = v1::ListRequest {
         environment: environment.to_owned(),
         prefix: folder(prefix),
         recursive: true,
         limit: PAGE_ENTRIES_MAX,
-        include_deleted,
-        ..Default::default()
+        ..options
     };
     let mut found = Vec::new();
     loop {
         let page = client.secrets().list(request.clone()).await.doing(|| format!("list the secrets of {environment}"))?;
-        found.extend(page.entries.into_iter().filter_map(|entry| entry.secret));
+        found.extend(page.entries.into_iter().filter_map(&select));
         if page.next_cursor.is_empty() {
             return Ok(found);
         }

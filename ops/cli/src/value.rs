@@ -84,6 +84,14 @@ impl Plain {
         }
     }
 
+    /// Its size, without the encoding of fields.
+    pub(crate) fn size_bytes(&self) -> usize {
+        match self {
+            Plain::Bytes(bytes) => bytes.len(),
+            Plain::Fields(fields) => fields.iter().map(|(name, json)| name.len() + json.len()).sum(),
+        }
+    }
+
     /// Whether both are the same value. Clients write the JSON of a field with different spacing, escapes and order.
     pub(crate) fn is_equivalent(&self, other: &Plain) -> bool {
         self == other || (matches!((self, other), (Plain::Fields(_), Plain::Fields(_))) && self.raw() == other.raw())

@@ -16,6 +16,8 @@ use crate::{
     value::Plain,
 };
 
+/// Concurrent calls about one secret each, where they carry little data. The leader commits them together.
+pub(super) const CALLS_IN_FLIGHT: usize = 64;
 /// Secrets read by one call, where their values are not too large for one answer.
 const READ_TOGETHER: usize = 50;
 const IN_FLIGHT: usize = 4;

@@ -4,11 +4,11 @@ mod all;
 mod names;
 mod survey;
 mod vault;
+mod writer;
 
 use std::ffi::OsString;
 
 use clap::{Args, Subcommand};
-use futures::{StreamExt, stream};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
@@ -28,9 +28,6 @@ use crate::{
     transfer::{Form, several},
     value::Plain,
 };
-
-/// Writes that wait for their answer at the same time.
-const IN_FLIGHT: usize = 16;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -187,7 +184,7 @@ impl Import {
         }
         fates.extend(match self.atomic {
             true => self.transact(session, &client, &environment, changed).await?,
-            false => self.write_each(session, &client, &environment, changed).await,
+            false => writer::write(&self, session, &client, &environment, changed).await,
         });
         self.report(session, &environment, fates)
     }
@@ -230,6 +227,14 @@ impl Import {
         (!self.overwrite).then_some(absent)
     }
 
+    fn transaction(&self, environment: &str, entries: &[Entry]) -> v1::TransactRequest {
+        let item = |(path, plain): &Entry| {
+            let put = v1::TransactPut { value: Some(v1::Value::from(plain)), metadata: None };
+            v1::TransactItem { path: path.clone(), expect: self.expect(), change: Some(v1::transact_item::Change::Put(put)) }
+        };
+        v1::TransactRequest { environment: environment.to_owned(), items: entries.iter().map(item).collect() }
+    }
+
     async fn transact(
         &self,
         session: &Session,
@@ -237,13 +242,7 @@ impl Import {
         environment: &str,
         entries: Vec<Entry>,
     ) -> Result<Vec<(String, Fate)>, Failure> {
-        let item = |(path, plain): &Entry| {
-            let put = v1::TransactPut { value: Some(v1::Value::from(plain)), metadata: None };
-            v1::TransactItem { path: path.clone(), expect: self.expect(), change: Some(v1::transact_item::Change::Put(put)) }
-        };
-        let items = entries.iter().map(item).collect();
-        let request = v1::TransactRequest { environment: environment.to_owned(), items };
-        let answer = client.secrets().transact(request).await;
+        let answer = client.secrets().transact(self.transaction(environment, &entries)).await;
         let answer =
             answer.doing(|| format!("import {} (nothing was written)", self.file)).map_err(|failure| match failure.exit {
                 Exit::Conflict => failure.next(WAY_ON),
@@ -252,40 +251,6 @@ impl Import {
             })?;
         answer.warnings.iter().for_each(|warning| session.out.warn(warning));
         Ok(entries.into_iter().zip(answer.versions).map(|((path, _), version)| (path, Fate::Written(version))).collect())
-    }
-
-    async fn write_each(
-        &self,
-        session: &Session,
-        client: &Client,
-        environment: &str,
-        entries: Vec<Entry>,
-    ) -> Vec<(String, Fate)> {
-        let bar = session.out.progress(entries.len() as u64, "importing");
-        let write = |(path, plain): Entry| {
-            let request = v1::PutRequest {
-                environment: environment.to_owned(),
-                path: path.clone(),
-                value: Some(v1::Value::from(&plain)),
-                expect: self.expect(),
-                metadata: None,
-            };
-            let bar = bar.clone();
-            async move {
-                let answer = client.secrets().put(request).await.doing(|| format!("write {path}"));
-                bar.inc(1);
-                if let Some(warning) = answer.as_ref().ok().and_then(|answer| answer.warning_text(&path)) {
-                    bar.suspend(|| session.out.warn(&warning));
-                }
-                let fate = self.fate(answer);
-                (path, fate)
-            }
-        };
-        // Futures are made first: a closure over borrowed entries would have to hold for every lifetime.
-        let writes: Vec<_> = entries.into_iter().map(write).collect();
-        let fates = stream::iter(writes).buffered(IN_FLIGHT).collect().await;
-        bar.finish_and_clear();
-        fates
     }
 
     fn fate(&self, answer: Result<v1::PutResponse, Failure>) -> Fate {

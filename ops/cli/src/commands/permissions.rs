@@ -4,9 +4,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use proto_client::{Client, ClientError, v1};
 use tonic::Code;
 
+use super::bulk::CALLS_IN_FLIGHT;
 use crate::exit::{Doing, Failure};
-
-const IN_FLIGHT: usize = 16;
 
 /// Whether the caller has a capability on a path. An empty environment is the system scope. Asking needs no permission.
 pub(super) async fn may(client: &Client, environment: &str, path: &str, capability: &str) -> Result<bool, Failure> {
@@ -18,7 +17,7 @@ pub(super) async fn may(client: &Client, environment: &str, path: &str, capabili
 /// [`may`] for each path and capability, in order.
 pub(super) async fn may_each(client: &Client, environment: &str, questions: Vec<(&str, &str)>) -> Result<Vec<bool>, Failure> {
     let answers = stream::iter(questions).map(|(path, capability)| may(client, environment, path, capability));
-    answers.buffered(IN_FLIGHT).try_collect().await
+    answers.buffered(CALLS_IN_FLIGHT).try_collect().await
 }
 
 /// All environments, each with whether one of the caller's rules allows listing something in it.

@@ -19,7 +19,6 @@ use crate::{
     settings::Session,
 };
 
-const IN_FLIGHT: usize = 16;
 const GAPS_SHOWN_MAX: usize = 10;
 const NEVER_INCLUDED: &str = "logins, groups and tokens; transit, PKI and SSH keys; the audit log; other settings, such as \
     rotation schedules, value rules, stores, pipelines and Vault mounts";
@@ -115,7 +114,7 @@ impl Collection {
             self.gaps.push(format!("{} of {name}: no list permission", secrets(hidden)));
         }
         let histories = stream::iter(listed).map(|secret| without_values(client, &name, secret));
-        let mut secrets: Vec<Secret> = histories.buffered(IN_FLIGHT).try_collect().await?;
+        let mut secrets: Vec<Secret> = histories.buffered(bulk::CALLS_IN_FLIGHT).try_collect().await?;
         let mut wanted = Vec::new();
         for Secret { path, versions, .. } in &mut secrets {
             for version in versions {

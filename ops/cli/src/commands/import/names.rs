@@ -1,12 +1,12 @@
 //! Finds the secrets that variable names came from: `export --variables` writes `db/api-key` as `DB_API_KEY`.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
-use proto_client::Client;
+use proto_client::{Client, v1};
 
 use super::Entry;
 use crate::{
-    commands::{location::Location, permissions::listable_environments},
+    commands::{list_below, location::Location, permissions::listable_environments},
     exit::{Exit, Failure},
     settings::Session,
     transfer::several,
@@ -27,17 +27,22 @@ pub(super) async fn match_existing(
     if !listable_environments(client).await?.iter().any(|(known, is_listable)| *is_listable && known.name == folder.environment) {
         return Ok(());
     }
-    let existing = match folder.list(client, false).await {
-        Err(failure) if failure.exit == Exit::Denied => return Ok(()),
-        listing => listing?,
+    let in_file: HashSet<&str> = entries.iter().map(|(name, _)| name.as_str()).collect();
+    let relevant = |entry: v1::ListEntry| {
+        let name = entry.path.strip_prefix(folder.path.as_str())?;
+        (in_file.contains(name) || in_file.contains(variable(name).as_str())).then(|| name.to_owned())
     };
-    let in_file: HashSet<&String> = entries.iter().map(|(name, _)| name).collect();
+    let options = v1::ListRequest { names_only: true, ..Default::default() };
+    let existing: BTreeSet<String> = match list_below(client, &folder.environment, &folder.path, options, relevant).await {
+        Err(failure) if failure.exit == Exit::Denied => return Ok(()),
+        listing => listing?.into_iter().collect(),
+    };
     let mut by_variable: HashMap<String, Vec<&String>> = HashMap::new();
-    for name in existing.keys().filter(|name| !in_file.contains(name)) {
+    for name in existing.iter().filter(|name| !in_file.contains(name.as_str())) {
         by_variable.entry(variable(name)).or_default().push(name);
     }
     let mut renamed = Vec::new();
-    for (name, _) in entries.iter_mut().filter(|(name, _)| !existing.contains_key(name)) {
+    for (name, _) in entries.iter_mut().filter(|(name, _)| !existing.contains(name.as_str())) {
         match by_variable.get(name).map(Vec::as_slice) {
             None => {}
             Some([only]) => {

@@ -11,6 +11,7 @@ use super::{partial, versions::Chosen};
 use crate::{
     commands::{
         all_below,
+        bulk::CALLS_IN_FLIGHT,
         change::{Proposal, item},
         confirm, expectation, folder, located, secrets,
     },
@@ -21,8 +22,6 @@ use crate::{
 
 /// Most changes that one transaction takes.
 const TOGETHER_MAX: usize = 128;
-/// Calls that wait for their answer at the same time.
-const IN_FLIGHT: usize = 16;
 /// Most paths that are shown before somebody is asked.
 const SHOWN_MAX: usize = 20;
 
@@ -166,7 +165,7 @@ pub(super) async fn undelete(session: &Session, client: &Client, chosen: &Chosen
     });
     // Futures are made first: a closure over borrowed targets would have to hold for every lifetime.
     let calls: Vec<_> = calls.collect();
-    let answers: Vec<_> = stream::iter(calls).buffered(IN_FLIGHT).collect().await;
+    let answers: Vec<_> = stream::iter(calls).buffered(CALLS_IN_FLIGHT).collect().await;
     let failed: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
     let done = targets.len() - failed.len();
     let document = json!({ "environment": environment, "undeleted": done });

@@ -1,0 +1,53 @@
+"""A large file is imported in transactions, and each secret still has its own result."""
+
+import json
+
+from command_support import CommandCase
+from harness import Case, Cluster
+
+NAMES = [f"k{number:03}" for number in range(150)]
+DOCUMENT = "".join(f"{name}=value of {name}\n" for name in NAMES)
+
+
+class LargeImport(CommandCase):
+    def run_import(self, code, flags="", **variables):
+        done = self.attempt(f"holdfast import - --format dotenv -o json {flags}", DOCUMENT, **variables)
+        self.assertEqual(done.returncode, code, done.stderr)
+        secrets = json.loads(done.stdout)["secrets"]
+        self.assertEqual([secret["path"] for secret in secrets], NAMES)
+        return {
+            secret["path"]: (secret["done"], secret.get("version", secret.get("exit")))
+            for secret in secrets
+            if secret.get("version") != 1
+        }
+
+    def transactions(self):
+        return self.records("-e $APP --operation secret.transact --limit 500")
+
+    def test_every_secret_gets_its_value_its_version_and_its_record(self):
+        self.put("k100", "old")
+        self.assertEqual(self.run_import(0, "--overwrite"), {"k100": ("written", 2)})
+        self.assertEqual(json.loads(self.sh("holdfast export --format json")), {name: f"value of {name}" for name in NAMES})
+        self.assertEqual(sorted(record["subject"] for record in self.transactions()), NAMES[16:])
+
+    def test_a_refusal_affects_only_its_own_secret(self):
+        self.put("k145", "old")
+        token = self.token("$APP:*:create,update")
+        self.sh('holdfast policy put $APP --allow "$APP:*:create,update" --deny $APP:k147:create,update')
+        exceptions = self.run_import(9, "--skip-existing", HOLDFAST_TOKEN=token)
+        self.assertEqual(exceptions, {"k145": ("skipped", None), "k147": ("failed", 4)})
+        self.assertEqual(self.sh("holdfast get k145; holdfast get k146"), "oldvalue of k146")
+
+    def test_an_import_into_the_wrong_folder_sends_no_transaction(self):
+        self.assertEqual(len(self.run_import(4, HOLDFAST_TOKEN=self.token("$APP:other/*:create"))), len(NAMES))
+        self.assertEqual(self.transactions(), [])
+
+
+class RateLimit(Case):
+    def start_cluster(self):
+        cluster = Cluster(1, "limits.requests_per_second=20")
+        self.addCleanup(cluster.stop)
+        return cluster
+
+    def test_a_large_import_waits_for_the_rate_limit(self):
+        self.assertIn("150 written", self.sh("holdfast import - --format dotenv", DOCUMENT))
