@@ -1,7 +1,8 @@
 //! `ops-bench costs`: what secrets, environments, mounts and rules cost a node in memory, CPU time and disk space.
 //!
-//! Each row gets new servers. No row measures elapsed time, so other work on the machine matters little.
+//! Each row gets new servers. Only `import` measures elapsed time, so other work on the machine matters little to the rest.
 
+mod import;
 mod memory;
 mod node;
 mod report;
@@ -72,6 +73,8 @@ enum Row {
     Start,
     /// Size of the Raft log after rewriting large secrets
     Log,
+    /// Values imported per second, beside concurrent single writes. Runs the `holdfast` beside the server
+    Import,
 }
 
 impl CostsPlan {
@@ -97,6 +100,7 @@ pub(crate) async fn run(plan: &CostsPlan, processes: &mut Processes) -> Result<E
             Row::Rules => vault::rules(plan, processes).await?,
             Row::Start => restart::start(plan, processes).await?,
             Row::Log => restart::log(plan, processes).await?,
+            Row::Import => import::beside_writes(plan, processes).await?,
         });
         std::mem::take(processes).clear().await;
     }

@@ -18,12 +18,17 @@ pub(super) struct Figure {
     value: f64,
     /// Empty for a ratio.
     unit: &'static str,
+    goal_min: Option<f64>,
     goal_max: Option<f64>,
 }
 
 impl Figure {
     pub(super) fn new(name: impl Into<String>, value: f64, unit: &'static str) -> Figure {
-        Figure { name: name.into(), value, unit, goal_max: None }
+        Figure { name: name.into(), value, unit, goal_min: None, goal_max: None }
+    }
+
+    pub(super) fn at_least(self, goal: f64) -> Figure {
+        Figure { goal_min: Some(goal), ..self }
     }
 
     pub(super) fn at_most(self, goal: f64) -> Figure {
@@ -33,23 +38,25 @@ impl Figure {
 
 impl Report {
     pub(super) fn is_good(&self) -> bool {
-        self.figures.iter().all(|figure| self.goal(figure).is_none_or(|goal| figure.value <= goal))
+        self.figures.iter().all(|figure| self.goal(figure).is_none_or(|(_, is_reached)| is_reached))
     }
 
     pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         let cells = |figure: &Figure| {
             let Figure { name, value, unit, .. } = figure;
             let shown = if unit.is_empty() { format!("{value:.2}") } else { format!("{value:.1} {unit}") };
-            let judged = |goal: f64| (format!("≤ {goal}"), if *value <= goal { "reached" } else { "not reached" });
+            let judged = |(goal, is_reached): (String, bool)| (goal, if is_reached { "reached" } else { "not reached" });
             let (goal, verdict) = self.goal(figure).map(judged).unwrap_or_default();
             vec![name.clone(), shown, goal, verdict.to_owned()]
         };
         write_table(out, &["FIGURE", "VALUE", "GOAL", ""], self.figures.iter().map(cells))
     }
 
-    /// Goals apply to the full workload.
-    fn goal(&self, figure: &Figure) -> Option<f64> {
-        figure.goal_max.filter(|_| self.percent == 100)
+    /// The goal, and whether it is reached. Goals apply to the full workload.
+    fn goal(&self, figure: &Figure) -> Option<(String, bool)> {
+        let at_least = figure.goal_min.map(|goal| (format!("≥ {goal}"), figure.value >= goal));
+        let at_most = figure.goal_max.map(|goal| (format!("≤ {goal}"), figure.value <= goal));
+        at_least.or(at_most).filter(|_| self.percent == 100)
     }
 }
 
@@ -62,5 +69,7 @@ mod tests {
         let is_good = |percent, value| Report { percent, figures: vec![Figure::new("a", value, "").at_most(1.2)] }.is_good();
         assert!(is_good(100, 1.2) && is_good(10, 1.3));
         assert!(!is_good(100, 1.3) && !is_good(100, f64::NAN));
+        let is_enough = |value| Report { percent: 100, figures: vec![Figure::new("a", value, "").at_least(1.5)] }.is_good();
+        assert!(is_enough(1.5) && !is_enough(1.4) && !is_enough(f64::NAN));
     }
 }
