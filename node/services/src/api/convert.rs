@@ -144,7 +144,8 @@ impl Asked for v1::SimulatePolicyRequest {
 
 /// A plaintext ready to be sealed.
 pub(crate) struct Plaintext {
-    pub(crate) bytes: Zeroizing<Vec<u8>>,
+    /// The request's own buffer, or an encoding that is zeroed when dropped.
+    pub(crate) bytes: Bytes,
     pub(crate) structured: bool,
 }
 
@@ -152,10 +153,10 @@ pub(crate) struct Plaintext {
 pub(crate) fn plaintext(value: Option<&v1::Value>) -> Result<Plaintext, Rejection> {
     let kind = value.and_then(|value| value.kind.as_ref());
     let plaintext = match kind.ok_or_else(|| Rejection::invalid("a value is missing"))? {
-        v1::value::Kind::Bytes(bytes) => Plaintext { bytes: Zeroizing::new(bytes.to_vec()), structured: false },
+        v1::value::Kind::Bytes(bytes) => Plaintext { bytes: bytes.clone(), structured: false },
         v1::value::Kind::Fields(fields) => {
             check_fields(fields)?;
-            Plaintext { bytes: Zeroizing::new(fields.encode_to_vec()), structured: true }
+            Plaintext { bytes: Bytes::from_owner(Zeroizing::new(fields.encode_to_vec())), structured: true }
         }
     };
     if plaintext.bytes.len() > limits::VALUE_BYTES_MAX {

@@ -253,7 +253,8 @@ impl ServiceContext {
             Operation::SecretPatch => Operation::SecretSetMetadata,
             operation => operation,
         };
-        let mut asked = zeroize::Zeroizing::new((operation as u16).to_be_bytes().to_vec());
+        let mut asked = zeroize::Zeroizing::new(Vec::<u8>::with_capacity(size_of::<u16>() + message.encoded_len()));
+        asked.extend_from_slice(&(operation as u16).to_be_bytes());
         message.encode(&mut *asked).expect("a vector takes every byte");
         caller.ask.fingerprint = self.sealing.fingerprint(&asked);
         caller
