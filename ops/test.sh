@@ -3,6 +3,7 @@
 #
 #   ops/test.sh             all phases but the optional ones
 #   ops/test.sh all         the same, and then the optional ones
+#   ops/test.sh optional    only the optional ones
 #   ops/test.sh PHASE...    only these; ops/docs/develop/testing.md describes them
 #   ops/test.sh --list      their names
 #
@@ -20,8 +21,12 @@ first_lane=(aws rotation chaos sdk journeys web sync recovery)
 second_lane=(delivery evidence issuing)
 third_lane=(doctests verify scripts packages alerts scan released newcomer tour compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}" "${third_lane[@]}")
-# The first seven do not fit the time budget. The others need micromamba or Debian unstable, and download several hundred MB.
-optional=(stress drills stores policies browser rustdoc fuzz terraform pipelines mysql kubernetes chart buckets cloud witness grpc manual)
+# The optional phases do not fit the time budget, or download several hundred MB. After `stress`, they run in three lanes too.
+# `rustdoc` comes last, because it locks the build directory that the first three of the first lane need.
+first_optional_lane=(mysql kubernetes cloud drills browser chart witness)
+second_optional_lane=(decade stores buckets terraform pipelines grpc)
+third_optional_lane=(manual policies fuzz rustdoc)
+optional=(stress "${first_optional_lane[@]}" "${second_optional_lane[@]}" "${third_optional_lane[@]}")
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/tools/node-readers/node_modules
@@ -68,15 +73,15 @@ phase_web() { logged ops/checks/web.sh; }
 phase_scan() { "$HOLDFAST_BIN/holdfast" scan .; }
 phase_sync() { logged cluster-tests/drills/stores.sh short; }
 phase_drills() {
+    export HOLDFAST_DRILLS=1
     cluster-tests/drills/import-vault.sh
     logged cluster-tests/drills/break-glass.sh
     python3 -B cluster-tests/drills/region_loss.py
-    HOLDFAST_TEST_ROUNDS=2 logged python3 -B -m unittest discover -s cluster-tests/recovery -k RandomHistory -k test_owner -k FailingUploads
+    logged python3 -B -m unittest discover -s cluster-tests/recovery -k RandomHistory -k test_owner -k FailingUploads
     cluster-tests/drills/chaos-smoke.sh 20s regions
-    HOLDFAST_VISITS=131 logged cluster-tests/journeys/run.sh -k ten_years
-    HOLDFAST_INSTALL_KILLS=3 logged cluster-tests/journeys/run.sh -k killed_again
-    HOLDFAST_DRILLS=1 logged cluster-tests/journeys/run.sh -k one_address
+    logged cluster-tests/journeys/run.sh -k 'killed_again or one_address'
 }
+phase_decade() { HOLDFAST_DRILLS=1 logged cluster-tests/journeys/run.sh -k ten_years; }
 phase_stores() { logged cluster-tests/drills/stores.sh; }
 phase_policies() { cluster-tests/drills/vault-policies.sh 10000 1; }
 phase_browser() { logged ops/checks/web.sh --only .; }
@@ -92,7 +97,18 @@ phase_chart() {
     PYTHONPATH=cluster-tests logged python3 -B -m unittest discover -s cluster-tests/kubernetes
 }
 phase_buckets() { PYTHONPATH=cluster-tests/recovery logged python3 -B -m unittest discover -v -s cluster-tests/buckets; }
-phase_cloud() { start_moto "$target"; PYTHONPATH=ops/cli/e2e logged python3 -B -m unittest discover -v -s cluster-tests/cloud; }
+# It gets the test programs of this build: `cargo test -p` would compile their dependencies again, with other features.
+phase_cloud() {
+    export HOLDFAST_TEST_PROGRAMS=$target/test-programs
+    local built id path='import json, sys; print(json.load(sys.stdin)["rust-binaries"][sys.argv[1]]["binary-path"])'
+    built=$("$target/tools/python-tools/bin/cargo-nextest" nextest list --workspace --list-type binaries-only --message-format json)
+    mkdir -p "$HOLDFAST_TEST_PROGRAMS"
+    for id in node-adapters::conformance node-kms::it storage-backup; do
+        ln -sf "$(python3 -c "$path" "$id" <<< "$built")" "$HOLDFAST_TEST_PROGRAMS/${id%::*}"
+    done
+    start_moto "$target"
+    PYTHONPATH=ops/cli/e2e logged python3 -B -m unittest discover -v -s cluster-tests/cloud
+}
 phase_kubernetes() { with_conda KUBERNETES_BIN "$(modules kube_apiserver)"; }
 phase_manual() { partly "the built manual; it needs mdbook or micromamba" ops/manual/build.py; }
 phase_grpc() { partly "the gRPC examples; they need micromamba, npm and Debian" with_grpc_tools; }
@@ -172,6 +188,17 @@ run_defaults() {
     for name in "${phases[@]}"; do grep -q "^$name " "$summary" || echo "$name did not finish: FAILED" >> "$summary"; done
 }
 
+run_optional() {
+    local name
+    run stress
+    run_lane 0 "${second_optional_lane[@]}" > "$target/second-optional-lane.log" 2>&1 &
+    run_lane 10 "${third_optional_lane[@]}" > "$target/third-optional-lane.log" 2>&1 &
+    run_lane 0 "${first_optional_lane[@]}"
+    wait
+    cat "$target"/{second,third}-optional-lane.log
+    for name in "${optional[@]}"; do grep -q "^$name " "$summary" || echo "$name did not finish: FAILED" >> "$summary"; done
+}
+
 # run_lane NICENESS PHASE...
 run_lane() (
     renice --priority $(($(nice) + $1)) --pid "$BASHPID" > /dev/null
@@ -190,10 +217,11 @@ if [ "${1:-}" = --list ]; then
     echo "${phases[*]}; optional: ${optional[*]}"
     exit
 fi
-with_defaults=false
+with_defaults=false with_optional=false
 case "$*" in
     "") with_defaults=true ;;
-    all) with_defaults=true; set -- "${optional[@]}" ;;
+    all) with_defaults=true with_optional=true; set -- build ;;
+    optional) with_optional=true; set -- build ;;
 esac
 for name in "$@"; do
     declare -F "phase_$name" > /dev/null || { echo "error: there is no phase \"$name\". Phases: $("$0" --list)" >&2; exit 2; }
@@ -211,6 +239,7 @@ wait "$installer" || { echo "error: cluster-tests/testkit/install.sh could not i
 if [ -z "$(failed)" ]; then
     bypass_launchers
     if $with_defaults; then run_defaults; fi
+    if $with_optional; then run_optional; fi
     for name in "$@"; do [ "$name" = build ] || run "$name"; done
 fi
 

@@ -1,13 +1,12 @@
 """`holdfast install`: growing one server to three, and what happens after mistakes and interruptions."""
 
 import json
-import os
 import re
 import socket
 import subprocess
 
 import pytest
-from testkit import REPOSITORY, Guide, Machine, accept_invitation, until
+from testkit import IS_DRILL, REPOSITORY, Guide, Machine, accept_invitation, until
 
 URL = "https://holdfast.example.org:7100"
 USAGE, UNAUTHENTICATED, CONFLICT, UNAVAILABLE = 2, 5, 6, 7
@@ -91,9 +90,9 @@ def test_an_interrupted_installation_finishes_and_grows_to_three(tmp_path):
         until("all three vote", lambda: voters() == [(1, "a"), (2, "b"), (3, "c")])
 
 
-@pytest.mark.skipif("HOLDFAST_INSTALL_KILLS" not in os.environ, reason="part of the phase drills")
+@pytest.mark.skipif(not IS_DRILL, reason="part of the phase drills")
 def test_an_installation_survives_being_killed_again_and_again(tmp_path):
-    for attempt in range(int(os.environ["HOLDFAST_INSTALL_KILLS"])):
+    for attempt in range(3):
         with Machine(tmp_path / str(attempt)) as machine:
             command, delay, output = f"{machine.install} {machine.host} --admin ada", 0.02, ""
             while "Open the link" not in output:

@@ -1,14 +1,13 @@
 """Every `cluster` and `operator` command through the load balancer. The workstations do not trust the nodes' own certificates."""
 
 import json
-import os
 import re
 import subprocess
 from pathlib import Path
 
 import pytest
 from conftest import require
-from testkit import Cluster, Company, Person, until
+from testkit import IS_DRILL, Cluster, Company, Person, until
 from testkit.cluster import node_flags
 
 # A test of the CLI keeps this file equal to its commands.
@@ -16,7 +15,6 @@ from testkit.cluster import node_flags
 COVERED = set()
 KEY = "< kit/node1/seal.key"
 PERMISSIONS = "--allow=*:*:cluster,keys,audit"
-IS_DRILL = bool(os.environ.get("HOLDFAST_DRILLS"))
 long = pytest.mark.skipif(not IS_DRILL, reason="part of the phase `drills`")
 
 

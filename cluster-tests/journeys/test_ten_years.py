@@ -1,24 +1,22 @@
 """A company runs for ten years, with clock jumps in both directions. Its operator does only what the posture list says.
 
 The operator comes every four weeks. The short form skips to the last two visits, so its credentials last ten years.
-HOLDFAST_VISITS=N makes the last N of 131, and ends with the journeys that can run only once.
+HOLDFAST_DRILLS=1 makes all 131, and ends with the journeys that can run only once.
 """
-
-import os
 
 import pytest
 import test_journeys as journeys
 from conftest import require, running_company, running_team
 from list_operator import Operator
 from team import ADMIN
-from testkit import FakeClock, until
+from testkit import IS_DRILL, FakeClock, until
 from time_travel import set_clock
 
 ALL_VISITS = range(13, 3654, 28)
-VISITS = ALL_VISITS[-int(os.environ.get("HOLDFAST_VISITS", "2")) :]
+VISITS = ALL_VISITS if IS_DRILL else ALL_VISITS[-2:]
 # About once a year the clocks jump, and the team's journeys run.
 EVENTFUL = VISITS[::-13]
-SECRET_ID_DAYS, CA_DAYS = (365, 1500) if VISITS == ALL_VISITS else (3650, 3680)
+SECRET_ID_DAYS, CA_DAYS = (365, 1500) if IS_DRILL else (3650, 3680)
 JUMPS_DAYS = [2.1, -9.3]
 
 
@@ -61,7 +59,7 @@ def test_ten_years(clock, team, issuer):
             journeys.test_use_emergency_access(team)
             team.check()
     assert operator.done.keys() >= {"token-expiring", "secret-id-expiring", "ca-expiring", "certificate-authority", "no-drill"}
-    if len(VISITS) > 2:
+    if IS_DRILL:
         journeys.test_handle_a_leak(team)
         journeys.test_offboard(team, issuer)
         journeys.test_lose_the_cluster(team, issuer)

@@ -6,11 +6,11 @@ import time
 from unittest import mock, skipUnless
 
 from support import Case, until
-from testkit import buckets
+from testkit import IS_DRILL, buckets
 
 FAST = ("backup.continuous_every_ms=100", "journal.copy_every_ms=200")
 DIVERGED = "a diverged history"
-slow = skipUnless(os.environ.get("HOLDFAST_TEST_ROUNDS"), "the phase `drills` runs it")
+slow = skipUnless(IS_DRILL, "the phase `drills` runs it")
 
 
 class Directory(Case):

@@ -1,6 +1,6 @@
 """After every step of a random history, production still serves, and what is called restorable restores its values.
 
-HOLDFAST_TEST_SEED chooses the history. With HOLDFAST_TEST_ROUNDS, every kind of step comes that often, and a drill follows each.
+HOLDFAST_TEST_SEED chooses the history. With HOLDFAST_DRILLS=1, every kind of step comes twice, and a drill follows each.
 """
 
 import contextlib
@@ -10,9 +10,9 @@ import shutil
 from unittest import mock
 
 from support import Case, damage, until
+from testkit import IS_DRILL
 
 SEED = int(os.environ.get("HOLDFAST_TEST_SEED", "1"))
-ROUNDS = int(os.environ.get("HOLDFAST_TEST_ROUNDS", "0"))
 
 
 class RandomHistory(Case):
@@ -22,7 +22,7 @@ class RandomHistory(Case):
         harmful = [self.delete_file, self.damage_file]
         copies = [self.revert_disk, self.clone_machine, self.run_trial, self.run_trial_on_a_copied_location]
         steps = [self.save, self.rotate, self.drop_old, self.rekey, self.prune, self.lose_and_restore, *harmful, *copies]
-        steps *= max(ROUNDS, 1)
+        steps *= 2 if IS_DRILL else 1
         self.random.shuffle(steps)
         for number, step in enumerate(steps):
             path, value = f"app/K{self.random.randrange(3)}", f"value-{number}"
@@ -33,7 +33,7 @@ class RandomHistory(Case):
             self.context = f"seed {SEED}, after {[done.__name__ for done in steps[: number + 1]]}"
             self.assertEqual(self.live.get(path), value, self.context)
             self.check_health()
-            if ROUNDS or step in harmful:
+            if IS_DRILL or step in harmful:
                 self.check_drill(must_pass=step not in harmful)
 
     def check_health(self):

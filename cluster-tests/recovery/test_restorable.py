@@ -2,7 +2,6 @@
 
 import io
 import json
-import os
 import shutil
 import ssl
 import tarfile
@@ -11,6 +10,7 @@ import urllib.request
 from unittest import skipUnless
 
 from support import Case, damage, until
+from testkit import IS_DRILL
 
 
 class Restorable(Case):
@@ -113,7 +113,7 @@ class Restorable(Case):
             self.assertEqual(self.live.attempt("snapshot", "verify", file).returncode, 8, length)
 
 
-@skipUnless(os.environ.get("HOLDFAST_TEST_ROUNDS"), "the phase `drills` runs it")
+@skipUnless(IS_DRILL, "the phase `drills` runs it")
 class FailingUploads(Case):
     def test_they_fail_a_drill_only_if_they_last(self):
         live = self.cluster()

@@ -10,7 +10,7 @@ from .guide import Guide
 from .machine import Machine, accept_invitation
 from .openbao import OpenBao
 from .postgres import Postgres
-from .processes import BIN, REPOSITORY, TIED, TOOLS, free_ports, until
+from .processes import BIN, IS_DRILL, REPOSITORY, TIED, TOOLS, free_ports, until
 from .regions import Regions
 from .terminal import Terminal
 from .totp import totp_code
@@ -18,6 +18,7 @@ from .witness import FakeWitness, LiteWitness
 
 __all__ = [
     "BIN",
+    "IS_DRILL",
     "REPOSITORY",
     "TIED",
     "TOOLS",

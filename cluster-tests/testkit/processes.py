@@ -16,6 +16,8 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 TARGET = REPOSITORY / os.environ.get("CARGO_TARGET_DIR", "target")
 TOOLS = TARGET / "tools"
 BIN = Path(os.environ.get("HOLDFAST_BIN") or TARGET / "debug").resolve()
+# Set by the phases `drills` and `decade`: long tests run, and others take their long form.
+IS_DRILL = bool(os.environ.get("HOLDFAST_DRILLS"))
 # Before a command: its process is killed when the thread that started it ends, in whatever way.
 TIED = ("setpriv", "--pdeathsig", "KILL")
 # Above Linux's ports for outgoing connections, one of which could take the port of a restarting node.
