@@ -14,15 +14,18 @@ use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
 use crate::state::State;
 use proto_time::duration;
+use std::collections::BTreeSet;
 
 impl State {
     /// The records that the leader has to remove.
     #[must_use]
     pub fn due_grants(&self, now: Stamp) -> Vec<&GrantRecord> {
         let records = || self.areas.administration.grants();
+        let expiring: BTreeSet<(&Grantee, &PolicyName)> =
+            records().filter(|record| record.term != Term::Requested).map(|record| (&record.to, &record.policy)).collect();
         let is_in_use = |record: &GrantRecord| {
             Holder::of_record(self, record).is_some_and(|holder| holder.policies().contains(&record.policy))
-                || records().any(|other| other.to == record.to && other.policy == record.policy && other.term != Term::Requested)
+                || expiring.contains(&(&record.to, &record.policy))
         };
         records().filter(|record| record.term.expiry().map_or_else(|| !is_in_use(record), |expires| expires <= now)).collect()
     }
