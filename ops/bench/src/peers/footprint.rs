@@ -21,7 +21,7 @@ const EMPTY_NODE_MIB: f64 = 30.0;
 const MEMORY_TO_ETCD: f64 = 0.65;
 const SYSTEMS: [Who; 3] = [Who::Holdfast, Who::OpenBao, Who::Etcd];
 
-/// Nodes rest for twice the plan's seconds, so that snapshots finish and memory is returned. Then CPU time is counted for the plan's seconds.
+/// After their snapshots, nodes rest for twice the plan's seconds, so that memory is returned. Then CPU time is counted for the plan's seconds.
 pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Result<Findings, Fault> {
     let length = Duration::from_secs(plan.seconds);
     let mut amounts = vec![empty_node(plan, 2 * length, processes).await?];
@@ -32,6 +32,7 @@ pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Resu
     stage.openbao.fill(plan.secrets).await?;
     stage.etcd.fill(plan.secrets).await?;
     stage.holdfast.fill(plan.secrets).await?;
+    stage.holdfast.take_snapshots().await?;
     tokio::time::sleep(2 * length).await;
 
     let ids = SYSTEMS.map(|who| stage.servers_of(who).measured.unwrap_or_default());

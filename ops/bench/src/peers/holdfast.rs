@@ -4,7 +4,7 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
     sync::Arc,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use proto_client::{Client, ClientConfig, Service, v1, v1::login_client::LoginClient};
@@ -33,6 +33,7 @@ use crate::{
 const ENVIRONMENT: &str = "development";
 /// One machine may have 10,000 live tokens: a run logs in more often.
 const MACHINES: u64 = 64;
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) struct Holdfast {
     /// Connections of a caller with a token.
@@ -86,7 +87,7 @@ impl Holdfast {
     /// Has every node write its snapshot now. Otherwise it would do so once it is idle, while another system is measured.
     pub(super) async fn take_snapshots(&self) -> Result<(), Fault> {
         let client = Client::connect(self.root.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
-        for (_, node) in client.each_node() {
+        for (_, node) in client.with_attempt_timeout(SNAPSHOT_TIMEOUT).each_node() {
             node.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.map_err(Fault::cluster("take a snapshot"))?;
         }
         Ok(())

@@ -93,11 +93,16 @@ const fn beside(who: Who) -> Rival {
 
 /// All rows, in the order of the report.
 pub(super) static ROWS: [Row; 8] = [
-    Row { work: Work::Reads, in_flight: 64, rivals: &[rival(Who::OpenBao, 3.5), rival(Who::Etcd, 6.0)], floor: &[Who::Echo] },
-    Row { work: Work::Reads, in_flight: 1, rivals: &[rival(Who::OpenBao, 1.0), rival(Who::Etcd, 2.5)], floor: &[] },
+    Row { work: Work::Reads, in_flight: 64, rivals: &[rival(Who::OpenBao, 4.0), rival(Who::Etcd, 6.0)], floor: &[Who::Echo] },
+    Row { work: Work::Reads, in_flight: 1, rivals: &[rival(Who::OpenBao, 1.2), rival(Who::Etcd, 2.5)], floor: &[] },
     Row { work: Work::VaultReads, in_flight: 64, rivals: &[beside(Who::OpenBao)], floor: &[] },
     Row { work: Work::Writes, in_flight: 64, rivals: &[beside(Who::OpenBao), rival(Who::Etcd, 2.0)], floor: &[] },
-    Row { work: Work::Writes, in_flight: 1, rivals: &[beside(Who::OpenBao), beside(Who::Etcd)], floor: &[Who::Echo, Who::Disk] },
+    Row {
+        work: Work::Writes,
+        in_flight: 1,
+        rivals: &[beside(Who::OpenBao), rival(Who::Etcd, 1.3)],
+        floor: &[Who::Echo, Who::Disk],
+    },
     Row { work: Work::Many, in_flight: 16, rivals: &[rival(Who::OpenBao, 60.0), beside(Who::Etcd)], floor: &[] },
     Row { work: Work::Lists, in_flight: 16, rivals: &[rival(Who::OpenBao, 6.0), rival(Who::Etcd, 5.0)], floor: &[] },
     Row { work: Work::Logins, in_flight: 16, rivals: &[rival(Who::OpenBao, 15.0)], floor: &[] },
