@@ -11,9 +11,14 @@ const LOOK: Duration = Duration::from_secs(60);
 
 /// Tells when the oldest current value was written, for as long as the node runs.
 pub(crate) async fn tell(engine: Arc<Engine>) {
+    let mut scanned = None;
     loop {
         tokio::time::sleep(LOOK).await;
         let view = engine.view();
+        let digest = view.state.digest();
+        if scanned.replace(digest) == Some(digest) {
+            continue;
+        }
         if let Ok(oldest) = raft::offload(move || oldest(&view.state)).await {
             let seconds = oldest.map_or(f64::NAN, |stamp| (stamp.as_ms() / 1000) as f64);
             metrics::gauge!("holdfast_oldest_secret_timestamp_seconds").set(seconds);

@@ -58,6 +58,8 @@ fn check_environment(inputs: &Inputs<'_>, home: &Environment, reuses: &Reuses<'_
     let Inputs { viewer, scope, usage } = inputs;
     let (state, environment, now) = (viewer.state(), &home.about.name, viewer.now);
     let mut timings = Timings::new(state, &viewer.dates, environment, now);
+    let [wants_undated, wants_unused, wants_violations] =
+        [Kind::NoRotation, Kind::Unused, Kind::RuleViolation].map(|kind| scope.wants(kind));
     for secret in viewer.secrets(home).filter(|secret| scope.owner.as_ref().is_none_or(|owner| *owner == secret.about.owner)) {
         let Some(version) = secret.live() else { continue };
         let (subject, may) =
@@ -66,11 +68,11 @@ fn check_environment(inputs: &Inputs<'_>, home: &Environment, reuses: &Reuses<'_
         survey
             .findings
             .extend(subject.exposed(|| may(Capability::Audit)).filter(|_| may(Capability::Audit) || may(Capability::Update)));
-        let timing =
-            Some(timings.of(secret)).filter(|timing| !matches!(timing, Timing::Undated) || scope.wants(Kind::NoRotation));
+        let timing = Some(timings.of(secret)).filter(|timing| !matches!(timing, Timing::Undated) || wants_undated);
         survey.findings.extend(subject.stuck(now).or_else(|| subject.by_timing(timing?, now)));
-        let could_be_unused = secret.created < usage.since && !timings.own.contains(&secret.path) && !subject.is_synced();
-        if scope.wants(Kind::Unused) && could_be_unused && may(Capability::Audit) {
+        let could_be_unused =
+            wants_unused && secret.created < usage.since && !timings.own.contains(&secret.path) && !subject.is_synced();
+        if could_be_unused && may(Capability::Audit) {
             match usage.was_read(secret.id) {
                 Ok(true) => {}
                 Ok(false) => {
@@ -81,7 +83,7 @@ fn check_environment(inputs: &Inputs<'_>, home: &Environment, reuses: &Reuses<'_
             }
         }
         survey.findings.extend(reuses.finding(viewer, &subject));
-        if scope.wants(Kind::RuleViolation) && !viewer.is_cluster() {
+        if wants_violations && !viewer.is_cluster() {
             survey.findings.extend(values::too_long(&subject));
             if values::predates_a_rule(&subject) && may(Capability::Read) {
                 survey.uninspected.entry(environment.clone()).or_default().push(secret.clone());
