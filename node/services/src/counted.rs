@@ -138,7 +138,7 @@ pub fn install(of_features: &[&'static Metric]) {
     RECORDED.get_or_init(|| recorder(&METRICS.iter().chain(of_features.iter().copied()).collect::<Vec<_>>()));
 }
 
-fn recorded() -> Option<&'static PrometheusHandle> {
+pub(crate) fn recorded() -> Option<&'static PrometheusHandle> {
     RECORDED.get()?.as_ref()
 }
 

@@ -5,6 +5,7 @@ use crate::outgoing::Outgoing;
 use crate::pki::Lists;
 use crate::request::call::bearer_token;
 use crate::request::caller::{DEADLINE_DEFAULT, DEADLINE_MAX, calling_program, timeout};
+use crate::request::operation_metrics::record_metrics;
 use crate::request::refusals::Refusals;
 use crate::request::streams::Streams;
 use crate::request::throttle::Throttle;
@@ -480,14 +481,5 @@ fn malformed(operation: Operation, (environment, subject): (&str, &str), rejecti
         environment: quote(environment, limits::NAME_BYTES_MAX),
         subject: quote(subject, limits::PATH_BYTES_MAX),
         rejection: rejection.quotable(),
-    }
-}
-
-fn record_metrics(operation: Operation, began: Instant, refusal: Option<&Rejection>) {
-    metrics::histogram!("holdfast_operation_seconds", "operation" => operation.word()).record(began.elapsed());
-    metrics::counter!("holdfast_operations_total", "operation" => operation.word(), "refused" => if refusal.is_none() { "no" } else { "yes" })
-        .increment(1);
-    if refusal.is_some_and(Rejection::is_denial) {
-        metrics::counter!("holdfast_denials_total").increment(1);
     }
 }

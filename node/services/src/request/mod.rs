@@ -9,6 +9,7 @@ mod context;
 mod edit;
 pub mod grpc;
 pub mod json_limits;
+mod operation_metrics;
 pub mod refusals;
 pub mod streams;
 pub mod throttle;
