@@ -1,21 +1,23 @@
 //! Lets a background task that has no work wait until there may be some, instead of polling.
 
 use node_core::engine::Engine;
+use node_core::engine::subscription::Subscription;
 use raft::{Replica, Role};
 use tokio::sync::watch;
 
 /// Changes of the state and of this node's role. Create it before the task first reads either, so that none is missed.
 pub struct Changes {
-    revision: watch::Receiver<u64>,
+    revision: Subscription,
     role: watch::Receiver<Role>,
 }
 
 impl Changes {
     pub fn new(engine: &Engine, replica: &Replica) -> Changes {
-        Changes { revision: engine.conduit.published().watch(), role: replica.watch_role() }
+        Changes { revision: engine.conduit.published().follow_control(), role: replica.watch_role() }
     }
 
-    /// Waits until either has changed since this last returned. Every read is a new revision, so the task needs a pause of its own too.
+    /// Waits until either has changed since this last returned. Reads and writes of secrets are reported late. Other requests are not,
+    /// so the task needs a pause of its own too.
     /// On a node that has stopped, it returns at once.
     pub async fn next(&mut self) {
         tokio::select! {

@@ -19,10 +19,10 @@ const FOLLOW_TILES: u64 = 16;
 
 pub(super) async fn sign_rounds(checkpoints: Arc<Checkpoints>) {
     let services = &checkpoints.context.services;
-    let (mut revision, mut tiles) = (services.conduit.published().watch(), Tiles::default());
+    let (mut revision, mut tiles) = (services.conduit.published().follow_control(), Tiles::default());
     loop {
         tokio::time::sleep(PAUSE).await;
-        revision.mark_unchanged();
+        revision.mark_seen();
         let progress = tiles.advance(&checkpoints).await;
         checkpoints.note("signing", progress.as_ref().map(drop).map_err(Refused::to_string));
         match progress {

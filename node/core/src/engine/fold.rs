@@ -4,6 +4,7 @@ use crate::engine::digests::Digests;
 use crate::engine::materializer::{Applied, Materializer};
 use crate::engine::snapshots::{IdleTrigger, Snapshots};
 use crate::engine::standing::Standing;
+use crate::engine::subscription::Activity;
 use crate::engine::values::{ValueKey, Values};
 use crate::engine::{Published, Sealing, View};
 use crate::fault;
@@ -31,6 +32,8 @@ use storage_crypto::sealed::key_version;
 pub struct Fold {
     folding: Mutex<View>,
     published: Arc<Published>,
+    /// The rarest activity since the last published view.
+    unpublished: Mutex<Activity>,
     journal: Journal,
     values: Arc<Values>,
     materializer: Arc<Materializer>,
@@ -55,6 +58,7 @@ impl Fold {
         Fold {
             folding,
             published,
+            unpublished: Mutex::default(),
             journal,
             values,
             materializer,
@@ -102,6 +106,7 @@ impl Fold {
         let folded = if fault::is_set("fold: come apart") { come_apart(&batch) } else { Cow::Borrowed(&batch) };
         state.apply_batch(&folded).map_err(|misfit| Unfit(misfit.to_string()))?;
         effects.let_go(state);
+        self.note_activity(&batch);
         // An older build that came back just before the others had all been replaced: what follows it might misread.
         check_level(&self.build, state.members().level()).map_err(Unfit)?;
         self.digests.remember(state.revision(), state.digest());
@@ -123,6 +128,12 @@ impl Fold {
             self.snapshots.removals.add(removed_keys);
         }
         Ok(Reply::Accepted { revision })
+    }
+
+    fn note_activity(&self, batch: &Batch) {
+        let events = batch.decisions.iter().flat_map(|decision| &decision.events);
+        let mut unpublished = self.unpublished.lock();
+        *unpublished = events.map(Activity::of).fold(*unpublished, Ord::max);
     }
 
     /// Chains the batch's leaves and hands them to the journal; one that is there already, from before a restart, must be the same.
@@ -256,11 +267,12 @@ impl Machine for Fold {
     }
 
     fn applied(&self, _last_index: u64) {
+        let activity = std::mem::take(&mut *self.unpublished.lock());
         let view = self.folding.lock().clone();
         if view.state.revision().0 > 0 {
             self.epoch.set(view.state.epoch());
         }
-        self.published.publish(view);
+        self.published.publish_after(activity, view);
     }
 
     fn wants_snapshot(&self) -> bool {

@@ -20,6 +20,7 @@ pub mod sealing;
 pub(crate) mod snapshots;
 pub mod standing;
 pub mod stores;
+pub mod subscription;
 pub mod values;
 pub(crate) mod view;
 

@@ -1,10 +1,16 @@
 //! What readers see: the applied state, published after each run of applied entries.
 
+use super::subscription::{Activity, Subscription};
 use arc_swap::ArcSwap;
 use node_domain::State;
 use proto_record::chain::Link;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tokio::sync::watch;
+
+/// A watch must read past the records of reads before it gets to a write, so few of them may pile up.
+const READS_DELAY: Duration = Duration::from_millis(50);
+const READS_AND_WRITES_DELAY: Duration = Duration::from_secs(1);
 
 /// One applied state with the chain at its revision.
 #[derive(Clone, Debug)]
@@ -20,14 +26,18 @@ pub struct View {
 pub struct Published {
     view: ArcSwap<View>,
     revision: watch::Sender<u64>,
+    /// Does not change with reads of secrets.
+    writes: watch::Sender<u64>,
+    /// Does not change with reads or new versions of secrets.
+    control: watch::Sender<u64>,
     /// The epoch that has superseded this node.
     pub(super) successor: OnceLock<u32>,
 }
 
 impl Published {
     pub fn new(view: View) -> Published {
-        let (revision, _) = watch::channel(view.state.revision().0);
-        Published { view: ArcSwap::from_pointee(view), revision, successor: OnceLock::new() }
+        let [revision, writes, control] = [view.state.revision().0; 3].map(watch::Sender::new);
+        Published { view: ArcSwap::from_pointee(view), revision, writes, control, successor: OnceLock::new() }
     }
 
     /// The newest view. Cheap; hold it for one request at most, it keeps old state alive.
@@ -36,12 +46,33 @@ impl Published {
     }
 
     pub(crate) fn publish(&self, view: View) {
+        self.publish_after(Activity::Other, view);
+    }
+
+    /// `activity` is the rarest among the records since the previous view.
+    pub(super) fn publish_after(&self, activity: Activity, view: View) {
         let revision = view.state.revision().0;
         self.view.store(Arc::new(view));
         self.revision.send_replace(revision);
+        if activity >= Activity::Writes {
+            self.writes.send_replace(revision);
+        }
+        if activity == Activity::Other {
+            self.control.send_replace(revision);
+        }
     }
 
-    /// The newest published revision, as it moves.
+    /// For a task that acts on everything but reads of secrets.
+    pub fn follow_writes(&self) -> Subscription {
+        Subscription::new(self.watch(), self.writes.subscribe(), READS_DELAY)
+    }
+
+    /// For a task that acts on everything but reads and new versions of secrets.
+    pub fn follow_control(&self) -> Subscription {
+        Subscription::new(self.watch(), self.control.subscribe(), READS_AND_WRITES_DELAY)
+    }
+
+    /// The newest published revision, as it moves: with every request.
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.revision.subscribe()
     }

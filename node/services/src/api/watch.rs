@@ -81,7 +81,7 @@ impl Watch {
     async fn run(&self, after: u64) -> Result<(), Refused> {
         let mut cursor = after;
         let context = self.door.clone();
-        let mut feed = self.door.streams.feed.subscribe(self.door.conduit.published().watch(), move |from| {
+        let mut feed = self.door.streams.feed.subscribe(self.door.conduit.published().follow_writes(), move |from| {
             let context = context.clone();
             async move { context.read_journal(from, READ_RECORDS).await }
         });

@@ -2,6 +2,7 @@
 //!
 //! Most records are reads. If every watch read the journal itself, N watchers that each fetch a changed value would cost N² work.
 
+use node_core::engine::subscription::Subscription;
 use node_core::status::Refused;
 use node_domain::operation::Operation;
 use parking_lot::Mutex;
@@ -26,8 +27,8 @@ pub(crate) struct Recent {
 }
 
 impl ChangeFeed {
-    /// Starts the task if it does not run. `revision` is the last applied record, and `read` gives records from a number on.
-    pub(crate) fn subscribe<R, F>(&self, revision: watch::Receiver<u64>, read: R) -> watch::Receiver<Recent>
+    /// Starts the task if it does not run. `revision` follows the last applied record, and `read` gives records from a number on.
+    pub(crate) fn subscribe<R, F>(&self, mut revision: Subscription, read: R) -> watch::Receiver<Recent>
     where
         R: Fn(u64) -> F + Send + 'static,
         F: Future<Output = Result<Vec<StoredRecord>, Refused>> + Send + 'static,
@@ -36,20 +37,20 @@ impl ChangeFeed {
         if let Some(sender) = running.as_ref() {
             return sender.subscribe();
         }
-        let applied = *revision.borrow();
+        let applied = revision.mark_seen();
         let (sender, receiver) = watch::channel(Recent::starting_after(applied));
         *running = Some(sender.clone());
         tokio::spawn(self.clone().run(revision, read, sender));
         receiver
     }
 
-    async fn run<R, F>(self, mut revision: watch::Receiver<u64>, read: R, sender: watch::Sender<Recent>)
+    async fn run<R, F>(self, mut revision: Subscription, read: R, sender: watch::Sender<Recent>)
     where
         R: Fn(u64) -> F,
         F: Future<Output = Result<Vec<StoredRecord>, Refused>>,
     {
         loop {
-            let applied = *revision.borrow_and_update();
+            let applied = revision.mark_seen();
             let through = sender.borrow().through;
             if through < applied {
                 let reading = read(through + 1);
@@ -173,7 +174,8 @@ mod tests {
         let (feed, revision, reads) = (ChangeFeed::default(), watch::Sender::new(0), Arc::new(AtomicUsize::new(0)));
         let subscribe = |_| {
             let reads = reads.clone();
-            feed.subscribe(revision.subscribe(), move |from| {
+            let applied = Subscription::new(revision.subscribe(), revision.subscribe(), std::time::Duration::ZERO);
+            feed.subscribe(applied, move |from| {
                 reads.fetch_add(1, Ordering::Relaxed);
                 let read = if from == 1 {
                     Ok(vec![record(1, Operation::SecretPut)])

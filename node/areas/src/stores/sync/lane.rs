@@ -52,9 +52,9 @@ impl Lane {
     }
 
     pub(super) async fn run(mut self) {
-        let mut revision = self.leader.context.services.conduit.published().watch();
+        let mut revision = self.leader.context.services.conduit.published().follow_writes();
         loop {
-            revision.mark_unchanged();
+            revision.mark_seen();
             let has_routes = self.step(self.leader.view()).await;
             let changed = async {
                 let _ = revision.changed().await;

@@ -50,7 +50,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 /// How long a record may take to commit.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
-/// The shortest time between two looks at the list of stores. Every read moves the revision.
+/// The shortest time between two looks at the list of stores.
 const SUPERVISION_PAUSE: Duration = Duration::from_millis(100);
 
 /// A store, by environment and name.
@@ -76,11 +76,11 @@ pub(super) async fn run(context: FeatureContext) {
 
 /// Starts and stops the tasks of each store. Dropping it ends them all.
 async fn supervise(context: &FeatureContext) {
-    let mut revision = context.services.conduit.published().watch();
+    let mut revision = context.services.conduit.published().follow_control();
     let leader = Arc::new(Leader { context: context.clone(), links: Mutex::default() });
     let (mut tasks, mut running) = (JoinSet::new(), HashMap::<StoreKey, AbortHandle>::new());
     loop {
-        revision.mark_unchanged();
+        revision.mark_seen();
         let wanted = stores_in_use(&leader.view());
         running.retain(|key, task| {
             let stays = wanted.contains(key) && !task.is_finished();

@@ -62,7 +62,7 @@ impl AlertManager {
     pub(super) async fn run(self, stop: CancellationToken) {
         let work = async {
             let mut role = self.replica.watch_role();
-            let mut revisions = self.engine.conduit.published().watch();
+            let mut revisions = self.engine.conduit.published().follow_control();
             let (mut under_way, mut busy) = (FuturesUnordered::new(), HashSet::new());
             let mut newest = None;
             loop {
