@@ -49,6 +49,7 @@ The browser is $BROWSER, or the desktop's default. Over SSH or without a display
 pub(crate) struct Login {
     /// The server, such as https://holdfast.example.org. Or a user name, as with --user.
     #[arg(value_name = "URL|USER")]
+    #[allow(rustdoc::bare_urls, reason = "this is help text")]
     target: Option<String>,
     #[command(flatten)]
     person: Options,
