@@ -95,12 +95,21 @@ impl Compaction {
         self.raft.metrics().borrow_watched().snapshot.map_or(0, |log_id| log_id.index)
     }
 
+    /// This node's position among the members: voters first, then by id.
+    fn turn(&self) -> u64 {
+        let receiver = self.raft.metrics();
+        let metrics = receiver.borrow_watched();
+        let members = metrics.membership_config.membership();
+        let order = |id: u64| (members.voter_ids().all(|voter| voter != id), id);
+        members.nodes().filter(|(id, _)| order(**id) < order(metrics.id)).count() as u64
+    }
+
     fn is_due(&self, applied: Option<u64>) -> bool {
         let (snapshot, applied) = (self.snapshot_index(), applied.unwrap_or(0));
         let entries = applied.saturating_sub(snapshot);
         let bytes = self.wal.bytes_after(snapshot).saturating_sub(self.wal.bytes_after(applied));
         let bytes_max = self.config.snapshot_bytes.min(self.config.log_growth_bytes_max());
-        let is_wanted = self.machine.wants_snapshot();
+        let is_wanted = self.machine.wants_snapshot(self.turn());
         // Without a single entry a new snapshot would free nothing.
         entries > 0 && (is_wanted || entries >= self.config.snapshot_entries || bytes >= bytes_max)
     }

@@ -37,7 +37,9 @@ pub trait Machine: Send + Sync + 'static {
 
     /// Whether now is a good time for a snapshot that the length of the log does not require yet. Called once in each
     /// [`snapshot_check`](crate::ReplicaConfig::snapshot_check).
-    fn wants_snapshot(&self) -> bool {
+    ///
+    /// Each member gets a different turn, counted from 0, so that they can avoid taking their snapshots at the same time.
+    fn wants_snapshot(&self, _turn: u64) -> bool {
         false
     }
 

@@ -275,9 +275,9 @@ impl Machine for Fold {
         self.published.publish_after(activity, view);
     }
 
-    fn wants_snapshot(&self) -> bool {
+    fn wants_snapshot(&self, turn: u64) -> bool {
         let secrets = self.published.view().state.secret_count();
-        self.idle.lock().check(secrets)
+        self.idle.lock().check(secrets, turn)
     }
 
     fn capture(&self, _index: u64, position: Vec<u8>) -> SnapshotWrite {

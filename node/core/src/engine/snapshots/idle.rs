@@ -5,9 +5,12 @@ const CHANGES_MIN: u64 = 10_000;
 /// A snapshot costs in proportion to the secrets, so it also waits for one change per so many of them.
 const SECRETS_PER_CHANGE: u64 = 32;
 /// The node is quiet after so many consecutive checks, a second apart, with at most so many changes and records each.
-const QUIET_CHECKS: u32 = 5;
+const QUIET_CHECKS: u64 = 5;
 const QUIET_CHANGES_MAX: u64 = 10;
 const QUIET_RECORDS_MAX: u64 = 500;
+/// Members take turns. A turn lasts so many checks, and one more per so many secrets.
+const TURN_CHECKS_MIN: u64 = 2;
+const SECRETS_PER_CHECK: u64 = 30_000;
 
 /// The activity since the newest snapshot.
 #[derive(Default)]
@@ -15,7 +18,7 @@ pub(crate) struct IdleTrigger {
     changes: u64,
     changes_since_check: u64,
     records_since_check: u64,
-    quiet_checks: u32,
+    quiet_checks: u64,
 }
 
 impl IdleTrigger {
@@ -26,12 +29,13 @@ impl IdleTrigger {
         self.records_since_check += records;
     }
 
-    /// Ends one check period. Returns whether a state with so many secrets should be saved now.
-    pub(crate) fn check(&mut self, secrets: u64) -> bool {
+    /// Ends one check period. Returns whether a state with so many secrets should be saved now, if `turn` members go first.
+    pub(crate) fn check(&mut self, secrets: u64, turn: u64) -> bool {
         let is_quiet = self.changes_since_check <= QUIET_CHANGES_MAX && self.records_since_check <= QUIET_RECORDS_MAX;
         (self.changes_since_check, self.records_since_check) = (0, 0);
         self.quiet_checks = if is_quiet { self.quiet_checks.saturating_add(1) } else { 0 };
-        self.quiet_checks >= QUIET_CHECKS && self.changes >= CHANGES_MIN.max(secrets / SECRETS_PER_CHANGE)
+        let delay = turn * (TURN_CHECKS_MIN + secrets / SECRETS_PER_CHECK);
+        self.quiet_checks >= QUIET_CHECKS + delay && self.changes >= CHANGES_MIN.max(secrets / SECRETS_PER_CHANGE)
     }
 }
 
@@ -45,7 +49,7 @@ mod tests {
         trigger.count(loaded, loaded);
         (0..1000).find(|_| {
             trigger.count(records, changes);
-            trigger.check(secrets)
+            trigger.check(secrets, 0)
         })
     }
 
@@ -54,6 +58,17 @@ mod tests {
         assert_eq!(due_at(100_000, 100_000, (100, 1)), Some(5));
         assert_eq!(due_at(100_000, 100_000, (100, 100)), None);
         assert_eq!(due_at(100_000, 100_000, (5000, 0)), None);
+    }
+
+    #[test]
+    fn members_take_turns_that_grow_with_the_state() {
+        let due = |secrets: u64, turn: u64| {
+            let mut trigger = IdleTrigger::default();
+            trigger.count(secrets, secrets);
+            (0..1000).find(|_| trigger.check(secrets, turn)).unwrap()
+        };
+        assert_eq!([0, 1, 2].map(|turn| due(100_000, turn)), [5, 10, 15]);
+        assert_eq!([0, 1, 2].map(|turn| due(1_000_000, turn)), [5, 40, 75]);
     }
 
     #[test]
