@@ -172,7 +172,7 @@ impl Database {
         if ops.is_empty() && self.is_evicted() && self.marker() == Some(marker) {
             return Ok(());
         }
-        let mut rows: Vec<_> = ops.into_iter().map(|op| self.lying(op)).collect();
+        let mut rows: Vec<_> = ops.into_iter().map(|op| self.lying(self.keyspace.place(&op.key), op)).collect();
         rows.push((IVec::from(&MARKER_KEY), Some(self.keyspace.seal_marker(marker, &*self.entropy).into())));
         self.check_free_space(rows.iter().map(|(_, blob)| blob.as_ref().map_or(0, |blob| blob.len())).sum())?;
         let mut applied = self.applied.lock();
@@ -186,12 +186,13 @@ impl Database {
     ///
     /// # Errors
     /// When sled fails; the database has to be rebuilt then.
-    pub fn apply_in_order(&self, mut ops: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
+    pub fn apply_in_order(&self, ops: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
         self.check_free_space(ops.iter().map(|op| op.value.as_ref().map_or(0, |value| value.len())).sum())?;
-        ops.sort_by_cached_key(|op| self.keyspace.place(&op.key));
+        let mut ops: Vec<(Place, RowOp)> = ops.into_iter().map(|op| (self.keyspace.place(&op.key), op)).collect();
+        ops.sort_by_key(|(place, _)| *place);
         let rows = ops.len();
-        for op in ops {
-            let (place, blob) = self.lying(op);
+        for (place, op) in ops {
+            let (place, blob) = self.lying(place, op);
             self.guarded(|| self.shelf.set(&place, blob, rows))?;
         }
         self.apply(Vec::new(), marker)
@@ -286,8 +287,7 @@ impl Database {
     }
 
     /// A change as it lies.
-    fn lying(&self, op: RowOp) -> (IVec, Option<IVec>) {
-        let place = self.keyspace.place(&op.key);
+    fn lying(&self, place: Place, op: RowOp) -> (IVec, Option<IVec>) {
         let blob = op.value.map(|value| self.keyspace.seal_row(&place, &op.key, &value, &*self.entropy).into());
         (IVec::from(&place), blob)
     }
