@@ -4,6 +4,7 @@
 #
 #   ops/bench/standby.sh [SECONDS [SECRETS [RATE]]]   the length of one row, the size at the promotion, and requests per second
 #                                                     (default: 30, 100000 and 200)
+#   ops/bench/standby.sh 0 [SECRETS]                  only the promotion
 #
 # HOLDFAST_BIN names a directory with holdfastd and holdfast; without it the dist build is made and used.
 . "$(dirname "$0")/measuring.sh"
