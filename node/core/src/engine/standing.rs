@@ -5,7 +5,7 @@ use bytes::Bytes;
 use node_domain::ids::{EnvironmentName, Revision};
 use node_domain::sealed::Payload;
 use node_domain::secret::{Secret, VersionState};
-use node_domain::state::{Piece, StateLoader};
+use node_domain::state::{BadPieces, Piece, StateLoader};
 use node_domain::{Decision, State};
 use proto_record::chain::{self, Link};
 use proto_record::codec::{self, Kind};
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;
 use std::sync::mpsc::sync_channel;
+use std::thread::ScopedJoinHandle;
 use storage::{SnapshotError, SnapshotReader, StatePoint, workers};
 
 /// Records go from one thread to another in bunches of so many bytes, and so many bunches may wait.
@@ -39,7 +40,7 @@ impl Record {
     }
 
     /// Whether these bytes are a [`Record::Value`]: the number of the variant follows the codec's kind and version.
-    fn is_value(encoded: &[u8]) -> bool {
+    pub(crate) fn is_value(encoded: &[u8]) -> bool {
         matches!(encoded, [_, _, 2, ..])
     }
 }
@@ -79,22 +80,37 @@ impl Standing {
     ) -> io::Result<Standing> {
         let damaged = |why: String| io::Error::other(format!("snapshot {}: {why}", path.display()));
         let mut chain = None;
-        let mut state: Option<StateLoader> = None;
-        each_record(reader, is_wanted, |record| {
-            match record {
-                Record::Chain(link) => chain = Some(link),
-                Record::Piece(piece) => match &mut state {
-                    None => state = Some(StateLoader::start(piece).map_err(|error| damaged(error.to_string()))?),
-                    Some(state) => state.take(piece).map_err(|error| damaged(error.to_string()))?,
-                },
-                Record::Value(environment, key, payload) => keep(environment, key, payload)?,
-            }
-            Ok(())
+        let state = std::thread::scope(|scope| -> io::Result<Option<Result<State, BadPieces>>> {
+            let mut loader: Option<StateLoader> = None;
+            let mut building: Option<ScopedJoinHandle<'_, Result<State, BadPieces>>> = None;
+            each_record(reader, is_wanted, |record| {
+                match record {
+                    Record::Chain(link) => chain = Some(link),
+                    Record::Piece(_) if building.is_some() => {
+                        return Err(damaged("a part of the state follows the values".into()));
+                    }
+                    Record::Piece(piece) => match &mut loader {
+                        None => loader = Some(StateLoader::start(piece).map_err(|error| damaged(error.to_string()))?),
+                        Some(loader) => loader.take(piece).map_err(|error| damaged(error.to_string()))?,
+                    },
+                    Record::Value(environment, key, payload) => {
+                        // The state is complete: its maps and its digest are computed while the values are read.
+                        if let Some(complete) = loader.take_if(|_| !workers::are_simulated()) {
+                            let thread = std::thread::Builder::new().name("snapshot".into());
+                            building = Some(thread.spawn_scoped(scope, move || build_state(complete))?);
+                        }
+                        keep(environment, key, payload)?;
+                    }
+                }
+                Ok(())
+            })?;
+            let built = building.map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+            Ok(built.or_else(|| loader.map(build_state)))
         })?;
-        let (Some(state), Some(chain)) = (state.map(StateLoader::finish), chain) else {
+        let (Some(state), Some(chain)) = (state, chain) else {
             return Err(damaged("the snapshot contains no state".into()));
         };
-        state.check_digest().map_err(|error| damaged(error.to_string()))?;
+        let state = state.map_err(|error| damaged(error.to_string()))?;
         let standing = Standing { state, chain };
         let header = reader.header();
         if (standing.point(), standing.state.epoch()) != (header.at, header.epoch) {
@@ -121,6 +137,12 @@ impl Standing {
         self.chain = chain_decision(decision, before, self.chain, &self.state);
         Ok(())
     }
+}
+
+fn build_state(loader: StateLoader) -> Result<State, BadPieces> {
+    let state = loader.finish();
+    state.check_digest()?;
+    Ok(state)
 }
 
 /// The wanted records of a snapshot, in order. They are opened and decoded on a thread of their own, while this one does something with those

@@ -13,6 +13,7 @@ pub use plan::Plan;
 pub use service::failover_service;
 
 use crate::engine::Published;
+use crate::engine::standing::Standing;
 use crate::gate::Gate;
 use crate::repair::peers::{RepairPeers, is_of_a_node};
 use crate::repair::records::missing_before;
@@ -48,8 +49,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Why the node must restart.
 pub enum Restart {
-    /// It starts the new epoch from its own data.
-    TakeOver(PromotionOrder),
+    /// It starts the new epoch from its own data, of which it has applied at least this state.
+    TakeOver(PromotionOrder, Box<Standing>),
     /// It has copied a snapshot of the new epoch, which began after this record.
     Follow { fork_revision: u64 },
 }
@@ -131,7 +132,8 @@ impl Promoter {
             };
             crate::fault::point("promotion: ordered");
             if order.node_id == self.replica.id() {
-                return Restart::TakeOver(order);
+                let view = self.published.view();
+                return Restart::TakeOver(order, Box::new(Standing { state: view.state.clone(), chain: view.chain }));
             }
             tokio::select! {
                 biased;

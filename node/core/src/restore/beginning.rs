@@ -24,7 +24,7 @@ use proto_record::codec::{self, Kind};
 use std::collections::{BTreeSet, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use storage::{Contents, Disk, SnapshotHeader, SnapshotWriter};
+use storage::{Contents, Disk, SnapshotHeader, SnapshotReader, SnapshotWriter};
 use storage_crypto::entropy::random;
 
 /// Where a recovery writes the snapshot that is to be.
@@ -230,24 +230,26 @@ fn write_snapshot(
     let wanted: Option<HashSet<ValueKey>> = (!spilled.is_empty() || is_moved).then(|| values_in(state).collect());
     let is_wanted = |key: &ValueKey| wanted.as_ref().is_none_or(|wanted| wanted.contains(key));
     let mut written = 0;
-    let mut push = |writer: &mut SnapshotWriter, record: Record| {
+    let mut push = |record: &[u8]| {
         written += 1;
         if written % PROGRESS_VALUES == 0 {
             progress("writing", written, value_count);
         }
-        writer.push(&record.encode()).map_err(io::Error::other)
+        writer.push(record).map_err(io::Error::other)
     };
-    if let Some((full, _)) = &full {
-        Standing::read_values(full, |environment, key, payload| {
+    match &full {
+        Some((full, _)) if wanted.is_none() => copy_values(full, &mut push)?,
+        Some((full, _)) => Standing::read_values(full, |environment, key, payload| {
             if spilled.holds(key) || !is_wanted(&key) {
                 return Ok(());
             }
-            push(&mut writer, Record::Value(environment, key, payload))
-        })?;
+            push(&Record::Value(environment, key, payload).encode())
+        })?,
+        None => {}
     }
     spilled.each(
         |environment, key, payload| {
-            if is_wanted(&key) { push(&mut writer, Record::Value(environment.clone(), key, payload)) } else { Ok(()) }
+            if is_wanted(&key) { push(&Record::Value(environment.clone(), key, payload).encode()) } else { Ok(()) }
         },
     )?;
     let mut gone = HashSet::new();
@@ -265,6 +267,14 @@ fn write_snapshot(
     }
     writer.finish(&beginning.local.sealing.signer()).map_err(io::Error::other)?;
     Ok(gone)
+}
+
+/// Passes on every value of a snapshot, authenticated but not decoded.
+fn copy_values(snapshot: &SnapshotReader, mut push: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
+    snapshot.records().try_for_each(|record| {
+        let record = record.map_err(io::Error::other)?;
+        if Record::is_value(&record) { push(&record) } else { Ok(()) }
+    })
 }
 
 /// That values are not there is on the journal, as it was on that of the old cluster.

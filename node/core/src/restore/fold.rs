@@ -53,7 +53,10 @@ pub(super) fn fold(chosen: &Chosen, disk: &dyn Disk, keys: Keys<'_>, at: Point, 
             return Err(io::Error::other(format!("restoring {} gives a state that does not match its header", path.display())));
         }
     }
-    standing.state.check_digest().map_err(|error| io::Error::other(error.to_string()))?;
+    // The state of the full snapshot was checked when it was read.
+    if chosen.files.len() > 1 {
+        standing.state.check_digest().map_err(|error| io::Error::other(error.to_string()))?;
+    }
     let value_count = values_in(&standing.state).count() as u64;
     let full = Some((full, full_path.clone()));
     Ok(Folded { standing, spilled, full, brought: None, value_count })

@@ -9,6 +9,7 @@ use super::survivor::{Survivor, catch_journal_up, chain_point, check_believed, f
 use crate::ambient::Ambient;
 use crate::config::Config;
 use crate::engine::snapshots;
+use crate::engine::standing::Standing;
 use crate::failover::{Restart, SEED};
 use crate::fault;
 use crate::opening::{Local, open_journal, open_local, open_wal};
@@ -31,7 +32,7 @@ pub fn promote(config: &Config, ambient: &Ambient, unsealed: Unsealed, restart: 
     let local = open_local(config, ambient, unsealed).map_err(io::Error::other)?;
     storage::disk::replace(&*ambient.disk, &config.node.data.join(MARKER), b"a promotion writes here\n")?;
     match restart {
-        Restart::TakeOver(order) => take_over(config, ambient, local, order)?,
+        Restart::TakeOver(order, applied) => take_over(config, ambient, local, order, *applied)?,
         Restart::Follow { fork_revision } => follow(config, ambient, &local, fork_revision)?,
     }
     fault::point("promotion: written");
@@ -50,9 +51,9 @@ pub fn undo_promotion(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn take_over(config: &Config, ambient: &Ambient, local: Local, order: PromotionOrder) -> io::Result<()> {
+fn take_over(config: &Config, ambient: &Ambient, local: Local, order: PromotionOrder, applied: Standing) -> io::Result<()> {
     let (wal, _) = open_wal(config, ambient, &local).map_err(io::Error::other)?;
-    let survivor = fold_log(config, ambient, local, wal)?;
+    let survivor = fold_log(config, ambient, local, wal, Some(applied))?;
     let held = holding(config, ambient, &survivor)?;
     check_believed(&held, &config.node.data).map_err(io::Error::other)?;
     let Survivor { local, wal, mut folded, position, certain, .. } = survivor;

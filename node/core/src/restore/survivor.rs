@@ -118,11 +118,19 @@ pub(super) async fn open_stopped(
 
 pub(super) fn read_stopped(config: &Config, ambient: &Ambient, local: Local) -> Result<Survivor, BootError> {
     let (wal, _) = open_wal(config, ambient, &local)?;
-    fold_log(config, ambient, local, wal).map_err(failed("read this node's data"))
+    fold_log(config, ambient, local, wal, None).map_err(failed("read this node's data"))
 }
 
 /// The newest snapshot, and everything that is in the log behind it.
-pub(super) fn fold_log(config: &Config, ambient: &Ambient, local: Local, wal: Wal) -> io::Result<Survivor> {
+///
+/// `applied` is the state that the node had in memory. Up to it, only the values are taken from the log.
+pub(super) fn fold_log(
+    config: &Config,
+    ambient: &Ambient,
+    local: Local,
+    wal: Wal,
+    applied: Option<Standing>,
+) -> io::Result<Survivor> {
     let start = start(config, ambient, &local, &wal)?;
     let (mut standing, full) = match start {
         Some((standing, full, path)) => (standing, Some((full, path))),
@@ -131,20 +139,29 @@ pub(super) fn fold_log(config: &Config, ambient: &Ambient, local: Local, wal: Wa
     let snapshot = full.as_ref().map(|(full, _)| full.header().position.clone());
     let from = snapshot.as_deref().map(read_position).transpose()?.map_or(0, |position| position.index);
     let committed = raft::timeline::committed_index(&wal)?.unwrap_or(0);
+    let (mut reached, epoch) = (standing.state.revision().0, standing.state.epoch());
+    if let Some(applied) = applied.filter(|applied| applied.state.epoch() == epoch && applied.state.revision().0 > reached) {
+        standing = applied;
+    }
     let (mut spilled, mut certain) = (Spilled::new()?, chain_point(&standing));
     each_batch(&wal, from, |index, batch| {
-        if batch.based_on != standing.state.revision() {
+        if batch.based_on.0 != reached {
             return Ok(());
         }
-        for decision in &batch.decisions {
-            standing.take_decision(decision)?;
-            decision.events.iter().try_for_each(|event| spilled.keep(event))?;
+        reached += batch.record_count();
+        if batch.based_on == standing.state.revision() {
+            batch.decisions.iter().try_for_each(|decision| standing.take_decision(decision))?;
         }
+        batch.decisions.iter().flat_map(|decision| &decision.events).try_for_each(|event| spilled.keep(event))?;
         if index <= committed {
             certain = chain_point(&standing);
         }
         Ok(())
     })?;
+    let revision = standing.state.revision().0;
+    if reached != revision {
+        return Err(io::Error::other(format!("the log ends at record {reached}, but the state is at record {revision}")));
+    }
     let position = last_position(&wal, snapshot.as_deref())?;
     let value_count = values_in(&standing.state).count() as u64;
     let folded = Folded { standing, spilled, full, brought: None, value_count };
@@ -192,7 +209,7 @@ fn read(disk: &dyn Disk, path: &Path, local: &Local) -> io::Result<(Standing, Sn
     let key = local.sealing.snapshot_key(version);
     let key = key.ok_or_else(|| io::Error::other(format!("version {version} of the root key is not in the seal file")))?;
     let reader = SnapshotReader::open(disk, path, &key).map_err(io::Error::other)?;
-    let standing = Standing::read(&reader, path, |_, _, _| Ok(()))?;
+    let standing = Standing::read_state(&reader, path)?;
     Ok((standing, reader))
 }
 
@@ -224,7 +241,7 @@ pub(super) fn catch_journal_up(
 ) -> io::Result<()> {
     let journal = open_journal(config, ambient, local).map_err(io::Error::other)?;
     let head = journal.head();
-    if head.next_seq > 0 {
+    if (1..=folded.standing.state.revision().0).contains(&head.next_seq) {
         append_missing(&journal, (wal, increments), head.next_seq, head.chain, &folded.standing.state)?;
     }
     journal.sync_blocking().map_err(io::Error::other)?;
