@@ -33,6 +33,8 @@ const LOOKS_MAX: u32 = 50;
 /// How long it waits before it tries a failed write again, and how often it tries.
 const RETRY: Duration = Duration::from_millis(200);
 const TRIES_MAX: u32 = 10;
+/// Requests take precedence over a background fill.
+const FILL_NICENESS: i32 = 10;
 
 /// The values that one batch added and removed.
 pub struct Applied {
@@ -45,6 +47,8 @@ pub struct Applied {
 enum Work {
     Applied(Box<Applied>),
     Flush(Flush),
+    /// Fill the databases with the staged values, which are those of this state.
+    Fill(Reach),
 }
 
 /// Somebody waits until everything is durable.
@@ -127,6 +131,12 @@ impl Materializer {
         self.flush_all(Some(Reach::of(state)))
     }
 
+    /// Starts to fill the databases with the staged values of `state`. Later changes and flushes queue behind it, so it overwrites none of
+    /// them, and no marker moves before it ends. It must directly follow a flush.
+    pub(crate) fn fill_in_background(&self, state: &State) -> std::io::Result<()> {
+        self.queue.as_ref().ok_or_else(stopped)?.send(Work::Fill(Reach::of(state))).map_err(|_| stopped())
+    }
+
     /// Writes everything handed over so far and makes it durable. Blocking.
     pub fn flush(&self) -> std::io::Result<()> {
         self.flush_all(None)
@@ -200,6 +210,12 @@ impl Gathered {
 impl Writer {
     fn run(mut self, work: &Receiver<Work>) {
         while let Ok(first) = work.recv() {
+            if let Work::Fill(reach) = first {
+                if let Err(error) = self.fill(reach) {
+                    return self.give_up(&error, None, work);
+                }
+                continue;
+            }
             let mut gathered = Gathered::default();
             let flush = gather(first, work, &mut gathered);
             if let Err(error) = self.write_on_new_thread(&gathered) {
@@ -214,19 +230,22 @@ impl Writer {
         }
     }
 
+    fn fill(&mut self, reach: Reach) -> Result<(), MaterializedError> {
+        // A thread cannot raise its priority again.
+        let fill = || {
+            workers::give_way(FILL_NICENESS);
+            self.stores.fill()
+        };
+        on_new_thread(fill).unwrap_or_else(|| self.stores.fill())?;
+        self.flush(Some(reach))?;
+        tracing::info!("the databases are filled");
+        Ok(())
+    }
+
     /// The allocator keeps freed memory for the thread that allocated it, until that thread allocates again or ends. sled allocates tens of MiB
     /// in a large write, and frees them later on other threads.
     fn write_on_new_thread(&mut self, gathered: &Gathered) -> Result<(), MaterializedError> {
-        let joined = std::thread::scope(|scope| {
-            let thread = std::thread::Builder::new().name("materializer".into()).spawn_scoped(scope, || self.write(gathered));
-            thread.map(std::thread::ScopedJoinHandle::join)
-        });
-        match joined {
-            Ok(Ok(written)) => written,
-            Ok(Err(panic)) => std::panic::resume_unwind(panic),
-            // No thread could be started.
-            Err(_) => self.write(gathered),
-        }
+        on_new_thread(|| self.write(gathered)).unwrap_or_else(|| self.write(gathered))
     }
 
     fn write(&mut self, gathered: &Gathered) -> Result<(), MaterializedError> {
@@ -294,6 +313,14 @@ impl Writer {
     }
 }
 
+/// Waits for `work`. `None` if no thread could be started.
+fn on_new_thread<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().name("materializer".into()).spawn_scoped(scope, work).ok()?;
+        Some(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
+}
+
 /// Takes what comes, until there is much, or for a while, or up to a flush: whoever flushes waits.
 fn gather(first: Work, work: &Receiver<Work>, gathered: &mut Gathered) -> Option<Flush> {
     let mut looks = 0;
@@ -302,6 +329,7 @@ fn gather(first: Work, work: &Receiver<Work>, gathered: &mut Gathered) -> Option
         match next {
             Ok(Work::Applied(applied)) => gathered.take(*applied),
             Ok(Work::Flush(flush)) => return Some(flush),
+            Ok(Work::Fill(_)) => unreachable!("a fill follows a flush, and nothing is applied between them"),
             // Asleep, so that no batch has to wake this thread.
             Err(TryRecvError::Empty) if looks < LOOKS_MAX => {
                 looks += 1;

@@ -1,5 +1,9 @@
 //! The sled databases: one for the system, one for each environment in its own directory (R1.5).
 
+mod staged;
+
+pub(crate) use staged::StagedValues;
+
 use node_domain::ids::EnvironmentName;
 use node_domain::sealed::Payload;
 use parking_lot::RwLock;
@@ -32,6 +36,8 @@ pub struct Stores {
     owner: Owner,
     cache: Arc<PageCache>,
     open: RwLock<HashMap<String, Arc<Database>>>,
+    /// Answers lookups in place of the databases until they are filled.
+    staged: RwLock<Option<Arc<StagedValues>>>,
     lost: watch::Sender<Option<String>>,
 }
 
@@ -72,7 +78,15 @@ pub(crate) mod row {
 
 impl Stores {
     pub fn new(directory: PathBuf, key: Key, owner: Owner) -> Stores {
-        Stores { directory, key, owner, cache: Arc::default(), open: RwLock::default(), lost: watch::Sender::new(None) }
+        Stores {
+            directory,
+            key,
+            owner,
+            cache: Arc::default(),
+            open: RwLock::default(),
+            staged: RwLock::default(),
+            lost: watch::Sender::new(None),
+        }
     }
 
     /// Makes the databases share this budget.
@@ -82,8 +96,7 @@ impl Stores {
 
     /// The sealed bytes of one version, from the environment's database.
     pub fn payload(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Option<Payload>, MaterializedError> {
-        let database = self.readable(environment)?;
-        let Some(mut row) = self.answered(&database, database.get(&row::payload(key)))? else { return Ok(None) };
+        let Some(mut row) = self.value_row(environment, key)? else { return Ok(None) };
         if fault::is_damaged_row(&row::payload(key))
             && let Some(last) = row.last_mut()
         {
@@ -93,6 +106,15 @@ impl Stores {
             path: self.directory.join(environment.as_str()),
             why: format!("the row of secret {} v{}: {error}", key.0.0, key.1),
         })
+    }
+
+    fn value_row(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Option<Vec<u8>>, MaterializedError> {
+        let staged = self.staged.read().clone();
+        if let Some(staged) = staged {
+            return staged.row(environment, key);
+        }
+        let database = self.readable(environment)?;
+        self.answered(&database, database.get(&row::payload(key)))
     }
 
     /// Where they are.
@@ -107,10 +129,25 @@ impl Stores {
         self.answered(&database, database.apply_in_order(rows, marker))
     }
 
-    /// Begins to fill databases that were started anew.
-    pub fn fill(&self) -> io::Result<Rows<'_>> {
-        storage::disk::create_private_dirs(&self.directory)?;
-        Ok(Rows { stores: self, filling: Filling::new(&self.directory).map_err(io::Error::other)? })
+    /// Answers lookups from `values` until [`fill`](Stores::fill) has ended. The databases must be empty, and get no writes until then.
+    pub(crate) fn stage(&self, values: StagedValues) {
+        let values = Arc::new(values.sorted());
+        *self.staged.write() = Some(values);
+    }
+
+    /// Moves the staged values into the databases; durable on return. Markers are still at the beginning.
+    pub(crate) fn fill(&self) -> Result<(), MaterializedError> {
+        let Some(staged) = self.staged.read().clone() else { return Ok(()) };
+        let mut filling = Filling::new(&self.directory)?;
+        staged.each_row(|environment, key, value| {
+            let key = row::payload(key);
+            fault::row_written(&key);
+            filling.take(&self.database(&Home::Environment(environment.clone()))?, key, value)
+        })?;
+        filling.finish()?;
+        self.make_durable()?;
+        *self.staged.write() = None;
+        Ok(())
     }
 
     /// Every sealed value of an environment that opens, in the order in which they lie: each page is read once. What does not open is
@@ -235,6 +272,7 @@ impl Stores {
 
     /// Closes all databases and moves their directory aside: they are about to be rebuilt.
     pub(crate) fn start_anew(&self) -> io::Result<()> {
+        *self.staged.write() = None;
         // Held to the end: nobody may open a database in a directory that is on its way out.
         let mut open = self.open.write();
         open.clear();
@@ -247,27 +285,6 @@ impl Stores {
         }
         std::fs::rename(&self.directory, &aside)?;
         std::fs::remove_dir_all(&aside)
-    }
-}
-
-/// Rows on their way into databases that were started anew.
-pub struct Rows<'a> {
-    stores: &'a Stores,
-    filling: Filling,
-}
-
-impl Rows<'_> {
-    /// Takes a row, to be written when all are there.
-    pub fn take(&mut self, environment: EnvironmentName, RowOp { key, value }: RowOp) -> Result<(), MaterializedError> {
-        let Some(value) = value else { return Ok(()) };
-        fault::row_written(&key);
-        self.filling.take(&self.stores.database(&Home::Environment(environment))?, key, value)
-    }
-
-    /// Writes them all; durable on return. Markers are still at the beginning.
-    pub fn finish(self) -> Result<(), MaterializedError> {
-        self.filling.finish()?;
-        self.stores.make_durable()
     }
 }
 

@@ -1,14 +1,18 @@
 //! Restores a node's state and databases from a snapshot: the newest usable one at startup, or one received from another node.
 
 use super::{Snapshots, is_damage};
-use crate::engine::materializer::{Materializer, row_of_value};
+use crate::engine::materializer::Materializer;
 use crate::engine::standing::Standing;
-use crate::engine::stores::Home;
+use crate::engine::stores::{Home, StagedValues};
 use crate::engine::values::Values;
 use node_domain::State;
 use std::io;
 use std::path::Path;
 use storage::snapshot::read_header;
+use storage::workers;
+
+/// With fewer bytes of values, the node waits for its databases.
+const BACKGROUND_BYTES_MIN: u64 = 16 << 20;
 
 /// What the snapshots of a node amount to when it starts.
 pub(crate) enum Restored {
@@ -92,20 +96,35 @@ impl Snapshots {
         if self.stores.reach(&homes, header.at.revision) { Ok(Some(standing)) } else { rebuild() }
     }
 
-    /// The state of a snapshot, with the databases rebuilt from it.
+    /// The state of a snapshot, whose values can be read on return. Large databases are filled in the background.
     fn restore(&self, path: &Path, materializer: &Materializer, values: &Values) -> io::Result<Standing> {
+        let (standing, bytes) = self.stage(path, materializer, values)?;
+        if bytes < BACKGROUND_BYTES_MIN || workers::are_simulated() {
+            self.stores.fill().map_err(io::Error::other)?;
+            materializer.flush_to(&standing.state)?;
+        } else {
+            materializer.fill_in_background(&standing.state)?;
+        }
+        Ok(standing)
+    }
+
+    /// Empties the databases, and stages a snapshot's values once all of it has verified. Returns its state and the bytes of its values.
+    fn stage(&self, path: &Path, materializer: &Materializer, values: &Values) -> io::Result<(Standing, u64)> {
         materializer.flush()?;
         let reader = self.reader(path)?;
         values.clear();
         self.stores.start_anew()?;
         // Until the last row is in, the databases say that they stand at the beginning, whoever flushes: a crash halfway starts anew.
         materializer.flush_to(&State::empty(self.owner.cluster))?;
-        let mut rows = self.stores.fill()?;
+        let mut staged = StagedValues::new(self.stores.directory());
         let standing = Standing::read(&reader, path, |environment, key, payload| {
-            rows.take(environment, row_of_value(key, Some(&payload))).map_err(io::Error::other)
+            staged.add(environment, key, &payload).map_err(io::Error::other)
         })?;
-        rows.finish().map_err(io::Error::other)?;
-        materializer.flush_to(&standing.state)?;
-        Ok(standing)
+        let bytes = staged.bytes();
+        self.stores.stage(staged);
+        Ok((standing, bytes))
     }
 }
+
+#[cfg(test)]
+mod tests;

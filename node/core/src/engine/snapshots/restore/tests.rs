@@ -1,0 +1,132 @@
+//! A node that serves staged values before its databases are filled.
+
+use super::Snapshots;
+use crate::ambient::Ambient;
+use crate::engine::materializer::{Applied, Materializer};
+use crate::engine::standing::{Standing, values_in};
+use crate::engine::stores::{Home, Stores};
+use crate::engine::values::{Row, ValueKey, Values};
+use crate::engine::{Published, View};
+use crate::testing::{World, world};
+use node_domain::ids::EnvironmentName;
+use node_domain::sealed::Payload;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use storage::Owner;
+use storage_crypto::key::Key;
+
+struct Node {
+    materializer: Materializer,
+    snapshots: Snapshots,
+    values: Arc<Values>,
+    stores: Arc<Stores>,
+}
+
+impl Node {
+    fn open(world: &World, data: &Path) -> Node {
+        let owner = Owner { cluster: world.sealing.cluster(), node: 1 };
+        let stores = Arc::new(Stores::new(data.join("state"), Key::from_bytes([7; 32]), owner));
+        let values = Arc::new(Values::new(stores.clone(), 0));
+        let materializer = Materializer::start(stores.clone(), values.clone()).unwrap();
+        let snapshots = Snapshots::open(&Ambient::real(), data.join("snapshots"), world.sealing.clone(), owner, stores.clone());
+        Node { materializer, snapshots: snapshots.unwrap(), values, stores }
+    }
+
+    fn save(&self, world: &World) -> PathBuf {
+        let standing = Standing::before_everything(world.state.clone());
+        let published = Published::new(View { state: standing.state.clone(), chain: standing.chain });
+        self.snapshots.write(Vec::new(), &standing, &self.materializer, &self.values, &published).unwrap()
+    }
+
+    /// The mark of a value's [`payload`].
+    fn read(&self, key: ValueKey) -> Option<u8> {
+        self.values.find_uncached(&production(), key).unwrap().map(|payload| payload.wrapped_key[0])
+    }
+
+    /// Whether a start would keep the databases.
+    fn is_complete(&self, world: &World) -> bool {
+        self.stores.reach(&[Home::System, Home::Environment(production())], world.state.revision().0)
+    }
+}
+
+fn production() -> EnvironmentName {
+    EnvironmentName::parse("production").unwrap()
+}
+
+fn payload(mark: u8) -> Arc<Payload> {
+    Arc::new(Payload { wrapped_key: vec![mark; 2].into(), ciphertext: vec![7; 64].into() })
+}
+
+/// A node with empty databases, and three staged values that are marked 1, 2 and 3.
+fn staged(data: &Path) -> (World, Node, [ValueKey; 3]) {
+    let mut world = world();
+    for path in ["a", "b", "c"] {
+        world.put("production", path, path);
+    }
+    let keys: [ValueKey; 3] = values_in(&world.state).collect::<Vec<_>>().try_into().unwrap();
+    let node = Node::open(&world, data);
+    let added = keys.into_iter().zip(1..).map(|(key, mark)| (production(), key, payload(mark))).collect();
+    node.materializer.applied(Applied { revision: world.state.revision().0, added, removed: Vec::new() });
+    node.snapshots.stage(&node.save(&world), &node.materializer, &node.values).unwrap();
+    (world, node, keys)
+}
+
+#[test]
+fn reads_and_the_scrub_find_staged_values_and_an_interrupted_fill_is_repeated() {
+    let data = tempfile::tempdir().unwrap();
+    let (world, node, keys) = staged(data.path());
+    assert_eq!(keys.map(|key| node.read(key)), [Some(1), Some(2), Some(3)]);
+    assert!(matches!(node.values.find_on_disk(&production(), keys[0]), Ok(Row::There(_))));
+    drop(node);
+
+    let node = Node::open(&world, data.path());
+    assert!(!node.is_complete(&world));
+    let path = node.snapshots.complete().unwrap().remove(0);
+    node.snapshots.restore(&path, &node.materializer, &node.values).unwrap();
+    assert!(node.is_complete(&world));
+    assert_eq!(keys.map(|key| node.read(key)), [Some(1), Some(2), Some(3)]);
+}
+
+#[test]
+fn a_fill_undoes_no_later_destruction_or_rewrap() {
+    let data = tempfile::tempdir().unwrap();
+    let (world, node, keys) = staged(data.path());
+    let rewrapped = payload(9);
+    node.values.rewrapped(keys[1], rewrapped.clone());
+    assert_eq!(node.read(keys[1]), Some(9));
+    node.materializer.fill_in_background(&world.state).unwrap();
+    let (added, removed) = (vec![(production(), keys[1], rewrapped)], vec![(production(), keys[0])]);
+    node.materializer.applied(Applied { revision: world.state.revision().0 + 1, added, removed });
+    node.materializer.flush().unwrap();
+    assert_eq!(keys.map(|key| node.read(key)), [None, Some(9), Some(3)]);
+    drop(node);
+
+    let node = Node::open(&world, data.path());
+    assert!(node.is_complete(&world));
+    assert_eq!(keys.map(|key| node.read(key)), [None, Some(9), Some(3)]);
+}
+
+#[test]
+fn a_snapshot_that_is_taken_during_a_fill_has_every_value() {
+    let data = tempfile::tempdir().unwrap();
+    let (world, node, keys) = staged(data.path());
+    node.materializer.fill_in_background(&world.state).unwrap();
+    node.snapshots.stage(&node.save(&world), &node.materializer, &node.values).unwrap();
+    assert_eq!(keys.map(|key| node.read(key)), [Some(1), Some(2), Some(3)]);
+}
+
+#[test]
+fn a_failed_fill_stops_the_node_and_no_later_flush_marks_the_databases_complete() {
+    let data = tempfile::tempdir().unwrap();
+    let (world, node, keys) = staged(data.path());
+    let obstacle = data.path().join("state/production");
+    std::fs::write(&obstacle, "not a directory").unwrap();
+    node.materializer.fill_in_background(&world.state).unwrap();
+    node.materializer.flush().unwrap_err();
+    assert!(node.materializer.watch_failure().borrow().is_some());
+
+    std::fs::remove_file(&obstacle).unwrap();
+    node.materializer.flush_to(&world.state).unwrap_err();
+    assert!(!node.is_complete(&world));
+    assert_eq!(node.read(keys[0]), Some(1));
+}
