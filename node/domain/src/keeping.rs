@@ -54,15 +54,15 @@ impl Secret {
     pub(crate) fn prune(&mut self, oldest_kept: u64, writer: &Writer, now: Stamp) {
         let floor = self.floor(self.newest);
         if oldest_kept >= floor {
-            self.versions.retain(|version| version.number >= oldest_kept);
+            self.retain_versions(|version| version.number >= oldest_kept);
             return;
         }
         let spared: Vec<u64> = self.spared(writer, now).filter(|number| *number >= oldest_kept).collect();
         let is_spared = |number: u64| spared.binary_search(&number).is_ok();
-        self.versions.retain(|version| version.number >= floor || is_spared(version.number));
+        self.retain_versions(|version| version.number >= floor || is_spared(version.number));
         // Room for them is made by the oldest of the others.
         let mut over = self.versions.len().saturating_sub(limits::VERSIONS_MAX as usize);
-        self.versions.retain(|version| {
+        self.retain_versions(|version| {
             let goes = over > 0 && !is_spared(version.number);
             over -= usize::from(goes);
             !goes

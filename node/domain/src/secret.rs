@@ -7,6 +7,7 @@ mod stored_about;
 pub use selection::{Expectation, Selection};
 pub use stored_about::StoredAbout;
 
+use crate::compact_tree::{CompactTree, Keyed};
 use crate::ids::{PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::LIFECYCLE_LEVEL;
@@ -15,6 +16,10 @@ use crate::rejection::Rejection;
 use sealed::SealRef;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The secrets of one environment, by path.
+pub type Secrets = CompactTree<SecretPath, Arc<Secret>>;
 
 /// One secret: metadata and every version that is remembered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,10 +37,22 @@ pub struct Secret {
     /// Number of the newest version ever made.
     pub newest: u64,
     /// Invariant: ascending by number, none above `newest`, at most `limits::VERSIONS_MAX`.
-    pub versions: Vec<Version>,
+    pub versions: Box<[Version]>,
     /// What the secret has added to the digest of the state. Invariant: unknown, or computed from the secret as it is now.
     #[serde(skip)]
     pub summand: Summand,
+}
+
+impl Keyed<SecretPath> for Arc<Secret> {
+    fn key(&self) -> &SecretPath {
+        &self.path
+    }
+}
+
+impl Keyed<SecretId> for Arc<Secret> {
+    fn key(&self) -> &SecretId {
+        &self.id
+    }
 }
 
 /// What is known of a secret besides its value.
@@ -78,8 +95,8 @@ pub struct Version {
     pub index: Revision,
 }
 
-// These two are half of a large state. The allocator's size classes are 112, 128 and 160 bytes, and an `Arc` adds 16 to a secret.
-const _: () = assert!(size_of::<Secret>() <= 96 && size_of::<Version>() <= 128);
+// These two are most of a large state. The allocator's size classes are 96, 112, 128 and 160 bytes, and an `Arc` adds 16 to a secret.
+const _: () = assert!(size_of::<Secret>() <= 80 && size_of::<Version>() <= 128);
 
 /// Whether a version can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -337,6 +354,19 @@ impl Secret {
             }
         }
         self.about.change(change);
+    }
+
+    pub(crate) fn push_version(&mut self, version: Version) {
+        let mut versions = std::mem::take(&mut self.versions).into_vec();
+        versions.reserve_exact(1);
+        versions.push(version);
+        self.versions = versions.into_boxed_slice();
+    }
+
+    pub(crate) fn retain_versions(&mut self, keep: impl FnMut(&Version) -> bool) {
+        let mut versions = std::mem::take(&mut self.versions).into_vec();
+        versions.retain(keep);
+        self.versions = versions.into_boxed_slice();
     }
 
     /// The version with this number.

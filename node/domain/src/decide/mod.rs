@@ -421,7 +421,8 @@ impl Desk<'_> {
         }
         let (operation, environment, subject) = describe_briefly(command);
         self.check_still_shown(command, operation, &subject)?;
-        let answer = match (command, receipt.versions.as_slice()) {
+        let versions: Vec<(u64, Option<Stamp>)> = receipt.versions.clone().into();
+        let answer = match (command, versions.as_slice()) {
             (
                 Command::Transact { .. }
                 | Command::TransactMany { .. }

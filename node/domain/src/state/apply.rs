@@ -95,17 +95,14 @@ impl State {
         if logged_in || !decision.events.iter().any(answerable) {
             return;
         }
-        // Exactly sized: a `Vec` that grows by itself has room for four, and most receipts have one.
-        let mut versions = Vec::with_capacity(decision.events.len());
-        decision.events.iter().for_each(|event| versions.extend(self.answered_versions(event)));
-        versions.shrink_to_fit();
+        let versions: Vec<_> = decision.events.iter().flat_map(|event| self.answered_versions(event)).collect();
         self.receipts.remember(Receipt {
             request: decision.request,
             actor: actor.clone(),
             fingerprint: decision.fingerprint,
             index: self.revision,
             stamp: self.stamp,
-            versions,
+            versions: versions.into(),
         });
     }
 
@@ -300,7 +297,7 @@ impl State {
                 created: stamp,
                 updated: stamp,
                 newest: *version,
-                versions: vec![added],
+                versions: Box::new([added]),
                 summand: Summand::default(),
             };
             secret.about.change(about);
@@ -321,9 +318,7 @@ impl State {
             secret.newest = *version;
             secret.updated = stamp;
             secret.change_metadata(about, level);
-            // Doubling would leave half of the largest part of a secret unused.
-            secret.versions.reserve_exact(1);
-            secret.versions.push(added);
+            secret.push_version(added);
             // Versions are pruned by their numbers, so a jump would remove the value that was current until now.
             if !skips_numbers || secret.versions.len() > limits::VERSIONS_MAX as usize {
                 secret.prune(*oldest_kept, &writer, stamp);
@@ -413,17 +408,20 @@ impl State {
         change: impl FnOnce(&mut Secret) -> Result<(), &'static str>,
     ) -> Result<(), &'static str> {
         let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        let slot = home.secrets.get_mut(path).ok_or("its secret does not exist")?;
-        self.digest.subtract_noted(row::SECRET, &(environment, &**slot), &slot.summand);
+        let old = &**home.secrets.get(path).ok_or("its secret does not exist")?;
+        self.digest.subtract_noted(row::SECRET, &(environment, old), &old.summand);
         self.mount_index.note_change(environment, path);
-        let before = tally(slot);
-        self.reuse.remove(slot);
-        let secret = Arc::make_mut(slot);
-        change(secret)?;
-        secret.summand = self.digest.add_noted(row::SECRET, &(environment, &*secret));
-        self.keys.uses.shift(environment, &before, &tally(secret));
-        self.reuse.add(environment, secret);
-        Ok(())
+        let mut secret = old.clone();
+        // A replay continues after a record that fits only in part, and keeps that part.
+        let outcome = change(&mut secret);
+        secret.summand = self.digest.add_noted(row::SECRET, &(environment, &secret));
+        self.keys.uses.shift(environment, &tally(old), &tally(&secret));
+        if old.fingerprint() != secret.fingerprint() {
+            self.reuse.remove(environment, old);
+            self.reuse.add(environment, &secret);
+        }
+        home.place(Arc::new(secret));
+        outcome
     }
 
     /// The versions that an event made, changed or looked at, with the expiry of new ones: what a receipt answers a second asking

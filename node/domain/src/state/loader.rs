@@ -1,7 +1,6 @@
 //! Builds a state from its pieces. The maps of secrets are built at the end and in key order, which avoids most cache misses.
 
 use super::{BadPieces, Piece, State};
-use crate::dense_map::dense_map;
 use crate::guard::ReuseIndex;
 use crate::ids::EnvironmentName;
 use crate::keys::tally;
@@ -46,10 +45,8 @@ impl StateLoader {
         state.reuse = ReuseIndex::of(&secrets);
         for (name, secrets) in secrets {
             let environment = state.environments.get_mut(&name).expect("take checked that the environment exists");
-            let mut paths: Vec<_> = secrets.iter().map(|secret| (secret.id, secret.path.clone())).collect();
-            paths.sort_unstable_by_key(|(id, _)| *id);
-            environment.paths = dense_map(paths);
-            environment.secrets = dense_map(secrets.into_iter().map(|secret| (secret.path.clone(), secret)));
+            environment.by_id = secrets.clone().into();
+            environment.secrets = secrets.into();
         }
         state
     }

@@ -38,11 +38,12 @@ pub use listing::Sight;
 pub use loader::StateLoader;
 pub use people::{Duplicate, FoundPerson, NameMatch};
 pub use pieces::{BadPieces, Piece};
-pub use receipts::{Receipt, Receipts};
+pub use receipts::{Receipt, ReceiptVersions, Receipts};
 pub(crate) use vault_mounts::TokenLimits;
 pub use vault_mounts::{AuthMount, MountTtls};
 
 use crate::areas::{Area, Areas};
+use crate::compact_tree::CompactTree;
 use crate::folder::Folder;
 use crate::guard::{GuardState, ReuseIndex};
 use crate::identity::IdentityState;
@@ -58,10 +59,9 @@ use crate::record::Digest;
 use crate::recovery::RecoveryState;
 use crate::rejection::Rejection;
 use crate::rotation::RotationState;
-use crate::secret::{Secret, Version, VersionState};
+use crate::secret::{Secret, Secrets, Version, VersionState};
 use crate::token::Token;
 use bytes::Bytes;
-use imbl::ordmap::DiffItem;
 use imbl::{HashMap, OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -109,14 +109,14 @@ pub struct Environment {
     /// What does not change with every write.
     pub about: Arc<EnvironmentAbout>,
     /// By path, in order.
-    pub secrets: OrdMap<SecretPath, Arc<Secret>>,
+    pub secrets: Secrets,
     /// Paths that a secret moved away from, and where its versions had come to by then: numbers at a path never go back, so that
     /// who expects one there never meets another secret under it. Invariant: none of them is a path of `secrets`.
     pub left: OrdMap<SecretPath, Left>,
     /// Paths whose newest versions a restore has lost, until they are written again.
     pub reserved: OrdMap<SecretPath, Left>,
     /// Invariant: follows from `secrets`.
-    paths: OrdMap<SecretId, SecretPath>,
+    by_id: CompactTree<SecretId, Arc<Secret>>,
 }
 
 /// What stood at a path before it was moved away.
@@ -131,27 +131,31 @@ pub struct Left {
 impl Environment {
     /// An environment without secrets.
     pub(crate) fn fresh(about: Arc<EnvironmentAbout>) -> Environment {
-        Environment { about, secrets: OrdMap::new(), left: OrdMap::new(), reserved: OrdMap::new(), paths: OrdMap::new() }
+        Environment {
+            about,
+            secrets: Secrets::default(),
+            left: OrdMap::new(),
+            reserved: OrdMap::new(),
+            by_id: CompactTree::default(),
+        }
     }
 
     /// Secrets of which something has changed since `before`, with those that are new here and those that have left their path. It costs
     /// what has changed, not what is there.
     pub fn changed_since<'a>(&'a self, before: &'a Environment) -> impl Iterator<Item = &'a Arc<Secret>> {
-        before.secrets.diff(&self.secrets).map(|difference| match difference {
-            DiffItem::Add(_, secret) | DiffItem::Remove(_, secret) | DiffItem::Update { new: (_, secret), .. } => secret,
-        })
+        self.secrets.changed_since(&before.secrets)
     }
 
     /// The secret with this id, wherever it stands.
     #[must_use]
     pub fn secret_by_id(&self, id: SecretId) -> Option<&Arc<Secret>> {
-        self.secrets.get(self.paths.get(&id)?)
+        self.by_id.get(&id)
     }
 
     /// A secret stands at its path from now on; where it stood before, it has been taken away.
     pub(crate) fn place(&mut self, secret: Arc<Secret>) {
-        self.paths.insert(secret.id, secret.path.clone());
-        self.secrets.insert(secret.path.clone(), secret);
+        self.by_id.insert(secret.clone());
+        self.secrets.insert(secret);
     }
 
     /// The number of the first version of a secret that is made here.
@@ -378,7 +382,29 @@ impl State {
     /// Another environment whose newest versions have this value too, as far as fingerprints tell.
     #[must_use]
     pub fn reused_elsewhere(&self, environment: &EnvironmentName, version: &Version) -> Option<&EnvironmentName> {
-        version.reuse.as_ref().and_then(|value| self.reuse.elsewhere(value, environment))
+        self.other_environment_with(version.reuse?, environment)
+    }
+
+    /// Another environment in which the newest version of a secret has this fingerprint.
+    pub(crate) fn other_environment_with(&self, fingerprint: [u8; 16], own: &EnvironmentName) -> Option<&EnvironmentName> {
+        let mut candidates = self.reuse.candidates(fingerprint);
+        candidates.find(|(id, home)| *home != own && self.has_fingerprint(home, *id, fingerprint)).map(|(_, home)| home)
+    }
+
+    /// The secrets of all environments whose newest version has this fingerprint, by id.
+    pub(crate) fn secrets_with(&self, fingerprint: [u8; 16]) -> impl Iterator<Item = (SecretId, &EnvironmentName)> {
+        self.reuse.candidates(fingerprint).filter(move |(id, home)| self.has_fingerprint(home, *id, fingerprint))
+    }
+
+    /// The same in one environment.
+    pub(crate) fn secrets_within(&self, fingerprint: [u8; 16], own: &EnvironmentName) -> impl Iterator<Item = SecretId> {
+        let candidates = self.reuse.candidates(fingerprint);
+        candidates.filter(move |(id, home)| *home == own && self.has_fingerprint(home, *id, fingerprint)).map(|(id, _)| id)
+    }
+
+    fn has_fingerprint(&self, environment: &EnvironmentName, id: SecretId, fingerprint: [u8; 16]) -> bool {
+        let secret = self.environments.get(environment).and_then(|home| home.secret_by_id(id));
+        secret.is_some_and(|secret| secret.fingerprint() == Some(fingerprint))
     }
 
     /// The state as it would be with this policy.
@@ -414,13 +440,9 @@ impl Environment {
 
     /// Secrets below a folder whose path comes after `cursor`, in order.
     pub fn under<'a>(&'a self, folder: &Folder, cursor: &str) -> impl Iterator<Item = &'a Arc<Secret>> {
-        use std::ops::Bound::{Excluded, Included, Unbounded};
-        let prefix = folder.as_str();
-        let start = if cursor >= prefix { Excluded(cursor) } else { Included(prefix) };
-        let start = if cursor.is_empty() { Included(prefix) } else { start };
         self.secrets
-            .range::<_, str>((start, Unbounded))
-            .map(|(_, secret)| secret)
+            .values_from(cursor.max(folder.as_str()))
+            .skip_while(move |secret| secret.path.as_str() == cursor)
             .take_while(move |secret| folder.holds(secret.path.as_str()))
     }
 }

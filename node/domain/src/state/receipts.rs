@@ -21,7 +21,32 @@ pub struct Receipt {
     /// When.
     pub stamp: Stamp,
     /// The versions that it made or changed, in order, each with its expiry.
-    pub versions: Vec<(u64, Option<Stamp>)>,
+    pub versions: ReceiptVersions,
+}
+
+/// The number of a version, and its expiry.
+type Written = (u64, Option<Stamp>);
+
+/// The versions of a receipt. They are run-length encoded in memory, because those of an import are all equal, and stored as a plain list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Vec<Written>", into = "Vec<Written>")]
+pub struct ReceiptVersions {
+    runs: Vec<(Written, usize)>,
+}
+
+impl From<Vec<Written>> for ReceiptVersions {
+    fn from(versions: Vec<Written>) -> ReceiptVersions {
+        let equal = || versions.chunk_by(|one, next| one == next);
+        let mut runs = Vec::with_capacity(equal().count());
+        runs.extend(equal().map(|run| (run[0], run.len())));
+        ReceiptVersions { runs }
+    }
+}
+
+impl From<ReceiptVersions> for Vec<Written> {
+    fn from(versions: ReceiptVersions) -> Vec<Written> {
+        versions.runs.into_iter().flat_map(|(version, count)| std::iter::repeat_n(version, count)).collect()
+    }
 }
 
 /// The newest receipts, bounded by number and by age.

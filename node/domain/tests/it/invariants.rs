@@ -139,7 +139,7 @@ fn rebuilt(mut pieces: impl Iterator<Item = Piece>) -> State {
             environment
                 .secrets
                 .values()
-                .all(|secret| environment.secret_by_id(secret.id).is_some_and(|found| found.path == secret.path))
+                .all(|secret| environment.secret_by_id(secret.id).is_some_and(|found| std::sync::Arc::ptr_eq(found, secret)))
         );
     }
     assert_eq!(state.check_digest(), Ok(()));

@@ -6,6 +6,7 @@
 
 mod areas;
 mod capacity;
+mod compact_tree;
 mod detection;
 mod digest;
 mod golden;

@@ -126,9 +126,9 @@ impl Vault {
         for segment in path.split('/') {
             stored.extend(["/", to_holdfast(segment).as_str()]);
             // Usually ends the search right after the mount, however long the path is.
-            let next = home.secrets.get_next(stored.as_str()).filter(|(next, _)| next.as_str().starts_with(&stored));
-            let Some((next, secret)) = next else { break };
-            if next.as_str() == stored && secret.live().is_some() {
+            let next = home.secrets.values_from(stored.as_str()).next();
+            let Some(secret) = next.filter(|next| next.path.as_str().starts_with(&stored)) else { break };
+            if secret.path.as_str() == stored && secret.live().is_some() {
                 found.push((path[..end + segment.len()].to_owned(), secret.about.custom.clone()));
             }
             end += segment.len() + 1;

@@ -56,7 +56,7 @@ pub(super) async fn million(plan: &CostsPlan, processes: &mut Processes) -> Resu
     let secrets = plan.scaled(1_000_000);
     let idle = loaded_mib(plan, 1, secrets, SMALL_VALUE_BYTES, processes).await?;
     Ok(vec![
-        Figure::new(format!("leader's memory with {secrets} secrets of {SMALL_VALUE_BYTES} bytes"), idle, "MiB").at_most(800.0),
+        Figure::new(format!("leader's memory with {secrets} secrets of {SMALL_VALUE_BYTES} bytes"), idle, "MiB").at_most(660.0),
         Figure::new("its peak while they were loaded", Watched::start(&processes.servers())?.largest()?.peak, "MiB"),
     ])
 }

@@ -6,14 +6,13 @@ use crate::ids::{EnvironmentName, IdentityName, SecretPath, Stamp};
 use crate::limits;
 use crate::policy::vault_settings;
 use crate::prefix_map::PrefixMap;
-use crate::secret::Secret;
+use crate::secret::{Secret, Secrets};
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
 use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
 type Copies = OrdMap<SecretPath, Arc<StoreCopy>>;
-type Secrets = OrdMap<SecretPath, Arc<Secret>>;
 
 /// The stores, routes and copies of one environment.
 #[derive(Clone, Debug, Default)]
@@ -234,8 +233,8 @@ impl Home {
         store: &'a IdentityName,
         secrets: &'a Secrets,
     ) -> impl Iterator<Item = &'a Arc<Secret>> {
-        let from_folder = secrets.range::<_, str>((Included(route.prefix.as_str()), Unbounded)).map(|(_, secret)| secret);
-        from_folder
+        secrets
+            .values_from(route.prefix.as_str())
             .take_while(|secret| route.direction == Direction::Push && secret.path.as_str().starts_with(&route.prefix))
             .filter(move |secret| self.push_route(store, secret).is_some_and(|own| own.name == route.name))
     }

@@ -20,7 +20,6 @@ use crate::secret::Secret;
 use crate::state::State;
 use proto_record::leaf::Outcome;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound::{Included, Unbounded};
 
 /// A place that gets the values of a secret, with the settings that decide who can see them there.
 #[derive(PartialEq, Eq)]
@@ -60,8 +59,7 @@ pub(super) fn records(desk: &Desk<'_>, events: &[Event], budget: &mut ReadBudget
     let (mut records, mut unlisted) = (Vec::new(), 0);
     for (environment, scope) in scopes().collect::<BTreeSet<_>>() {
         let (home, changed) = (state.environment(environment)?, after.environment(environment)?);
-        let from_start = home.secrets.range::<_, str>((Included(scope.start()), Unbounded));
-        for (_, secret) in from_start.take_while(|(path, _)| scope.contains(path)) {
+        for secret in home.secrets.values_from::<str>(scope.start()).take_while(|secret| scope.contains(&secret.path)) {
             let Some(changed) = changed.secret_by_id(secret.id) else { continue };
             let known = destinations(state, environment, secret);
             for destination in destinations(&after, environment, changed).iter().filter(|found| !known.contains(found)) {

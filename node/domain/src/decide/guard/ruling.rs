@@ -117,7 +117,7 @@ impl State {
             let (path, environment) = (path.to_string(), environment.to_string());
             return Err(Rejection::AgainstRule { path, environment, rule: name.to_string(), why });
         }
-        let elsewhere = reuse.as_ref().and_then(|value| self.reuse.elsewhere(value, environment));
+        let elsewhere = reuse.as_ref().and_then(|value| self.other_environment_with(*value, environment));
         let mut told = None;
         for rule in rules.about(environment, path, *kind) {
             if rule.is_too_long(*created, *expires) {

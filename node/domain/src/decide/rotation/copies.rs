@@ -68,7 +68,7 @@ impl State {
             let Some(fingerprint) = value.secret.version(value.version).and_then(|version| version.reuse) else { continue };
             let own = value.secret.versions.iter();
             let own = own.filter(|version| version.state != VersionState::Destroyed && version.reuse == Some(fingerprint));
-            let others = searched.insert(fingerprint).then(|| self.reuse.known(fingerprint)).into_iter().flatten();
+            let others = searched.insert(fingerprint).then(|| self.secrets_with(fingerprint)).into_iter().flatten();
             let others = others.filter_map(|(id, environment)| {
                 let secret = self.environments.get(environment)?.secret_by_id(id)?;
                 Some(ValueAt { environment, secret, version: secret.newest })

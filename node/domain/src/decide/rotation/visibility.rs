@@ -48,7 +48,7 @@ impl State {
     pub fn same_values(&self, environment: &EnvironmentName, secret: &Secret) -> Vec<&Arc<Secret>> {
         let value = secret.live().and_then(|newest| newest.reuse);
         let (Some(home), Some(value)) = (self.environments.get(environment), value) else { return Vec::new() };
-        let others = self.reuse.within(value, environment).filter(|other| *other != secret.id).take(SAME_VALUES_MAX);
+        let others = self.secrets_within(value, environment).filter(|other| *other != secret.id).take(SAME_VALUES_MAX);
         let is_no_guess = |other: &&Arc<Secret>| {
             self.was_put_by_a_reader_of(&secret.path, environment, other)
                 && self.was_put_by_a_reader_of(&other.path, environment, secret)
@@ -75,7 +75,7 @@ impl State {
             }
         }
         let value = secret.live().and_then(|newest| newest.reuse);
-        for (id, name) in value.into_iter().flat_map(|value| self.reuse.known(value)).take(SAME_VALUES_MAX) {
+        for (id, name) in value.into_iter().flat_map(|value| self.secrets_with(value)).take(SAME_VALUES_MAX) {
             let Some(other) = self.environments.get(name).and_then(|secrets| secrets.secret_by_id(id)) else { continue };
             if self.was_put_by_a_reader_of(&secret.path, environment, other)
                 && self.was_put_by_a_reader_of(&other.path, name, secret)

@@ -4,7 +4,7 @@ use super::*;
 use crate::invariants::receipts_are_bounded;
 use node_domain::command::{Expectation, Selection};
 use node_domain::ids::{Revision, Stamp};
-use node_domain::state::{Piece, Receipt, Receipts};
+use node_domain::state::{Piece, Receipt, ReceiptVersions, Receipts};
 use node_domain::{Answer, Event, limits, testing};
 
 /// Asks under request id 1 with content 1, twice, and compares.
@@ -203,7 +203,14 @@ fn the_oldest_receipts_are_forgotten_beyond_a_hundred_thousand() {
         let request = u128::from(at).to_be_bytes();
         let (actor, stamp) = (principal("root"), Stamp(start.0 + at));
         state
-            .take(Piece::Receipt(Receipt { request, actor, fingerprint: at, index: revision, stamp, versions: vec![] }))
+            .take(Piece::Receipt(Receipt {
+                request,
+                actor,
+                fingerprint: at,
+                index: revision,
+                stamp,
+                versions: Vec::new().into(),
+            }))
             .unwrap();
     }
     receipts_are_bounded(&state);
@@ -230,6 +237,16 @@ fn a_receipt_names_the_last_record_of_what_it_did() {
 }
 
 #[test]
+fn the_versions_of_a_receipt_are_stored_as_a_plain_list() {
+    use proto_record::codec::{Kind, decode, encode};
+    let plain = vec![(1_u64, None), (1, None), (1, Some(Stamp(9))), (2, None), (1, None)];
+    let bytes = encode(Kind::Row, &plain);
+    assert_eq!(encode(Kind::Row, &ReceiptVersions::from(plain.clone())), bytes);
+    let decoded: ReceiptVersions = decode(Kind::Row, &bytes).unwrap();
+    assert_eq!(decoded, ReceiptVersions::from(plain));
+}
+
+#[test]
 fn a_head_finds_what_is_remembered_and_nothing_that_was_forgotten() {
     let receipt = |number: u64, id: u8| Receipt {
         request: [id; 16],
@@ -237,7 +254,7 @@ fn a_head_finds_what_is_remembered_and_nothing_that_was_forgotten() {
         fingerprint: number,
         index: Revision(number),
         stamp: Stamp(number * limits::RECEIPT_AGE_US_MAX / 3),
-        versions: Vec::new(),
+        versions: Vec::new().into(),
     };
     let mut elsewhere = Receipts::default();
     testing::remember(&mut elsewhere, receipt(1, 1));

@@ -188,7 +188,7 @@ mod tests {
             created: Stamp(1),
             updated: Stamp(1),
             newest: 1,
-            versions: Vec::new(),
+            versions: Box::default(),
             summand: Default::default(),
         };
         assert_eq!(Known::new(Arc::new(secret)).whole()["current_version"], 0);
