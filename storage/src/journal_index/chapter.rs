@@ -12,7 +12,7 @@
 
 use super::deed::{Done, Subject, Wanted, request_term};
 use super::deed_row::DeedRow;
-use super::gathered::{Entry, Gathered};
+use super::gathered::Gathered;
 use super::postings::{Postings, intersect};
 use super::rows::{Texts, compress, cut, decode, decompress, encode, holding, steps, sums};
 use crate::journal::Landmark;
@@ -101,16 +101,17 @@ pub(super) fn read_head(row: &[u8]) -> Result<(Head, Contents), String> {
 
 /// Lays a chapter out that was gathered whole.
 pub(super) fn lay_out(gathered: &Gathered, links: [Link; 2], landmarks: Vec<Landmark>) -> Laid {
-    let mut order: Vec<&Entry> = gathered.entries.iter().collect();
+    let all = gathered.deeds();
+    let mut order: Vec<&Done<'_>> = all.iter().collect();
     order.sort_unstable_by(|one, other| one.deed.cmp(&other.deed));
-    let weigh = |entry: &&Entry| {
+    let weigh = |entry: &&Done<'_>| {
         let deed = &entry.deed;
         deed.subject.len() + deed.environment.len() + deed.actor.len() + 40 + entry.places.len()
     };
     let deeds = cut(order, DEEDS_BYTES, weigh);
     let mut rows_of = BTreeMap::<u32, Vec<u16>>::new();
     for (row, entries) in (0..).zip(&deeds) {
-        let terms = entries.iter().flat_map(|entry| entry.deed.as_ref().terms());
+        let terms = entries.iter().flat_map(|entry| entry.deed.terms());
         for term in terms {
             let rows = rows_of.entry(term).or_default();
             if rows.last() != Some(&row) {
@@ -124,7 +125,7 @@ pub(super) fn lay_out(gathered: &Gathered, links: [Link; 2], landmarks: Vec<Land
     let requests = cut(requests, REQUESTS_IN_ROW, |_| 1);
 
     let contents = Contents {
-        subjects: deeds.iter().map(|row| row[0].deed.subject.as_str()).collect(),
+        subjects: deeds.iter().map(|row| row[0].deed.subject).collect(),
         terms: terms.iter().map(Postings::first).collect(),
         places: places.iter().map(Postings::first).collect(),
         requests: requests.iter().map(|row| row[0].0).collect(),

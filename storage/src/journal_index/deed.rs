@@ -108,14 +108,6 @@ impl<'a> Deed<&'a str> {
     }
 }
 
-impl Deed<String> {
-    /// The same, to look at.
-    #[must_use]
-    pub fn as_ref(&self) -> Deed<&str> {
-        self.with([&self.subject, &self.environment, &self.actor].map(String::as_str))
-    }
-}
-
 impl Wanted {
     /// Whether a record is what is asked for.
     #[must_use]

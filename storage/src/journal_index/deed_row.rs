@@ -1,7 +1,6 @@
 //! A row of deeds, each with the places of its records. It is flat, so that a question reads it without an allocation for each deed.
 
 use super::deed::{Deed, Done};
-use super::gathered::Entry;
 use super::rows::{Texts, steps, sums};
 use serde::{Deserialize, Serialize};
 
@@ -17,10 +16,10 @@ pub(super) struct DeedRow {
 }
 
 impl DeedRow {
-    pub(super) fn of(entries: &[&Entry]) -> DeedRow {
-        let texts = entries.iter().flat_map(|Entry { deed, .. }| [&*deed.subject, &deed.environment, &deed.actor]).collect();
+    pub(super) fn of(entries: &[&Done<'_>]) -> DeedRow {
+        let texts = entries.iter().flat_map(|Done { deed, .. }| [deed.subject, deed.environment, deed.actor]).collect();
         let deeds = entries.iter().map(|entry| (entry.deed.with([(); 3]), entry.last_us, entry.places.len() as u32)).collect();
-        DeedRow { texts, deeds, steps: entries.iter().flat_map(|entry| steps(&entry.places)).collect() }
+        DeedRow { texts, deeds, steps: entries.iter().flat_map(|entry| steps(entry.places)).collect() }
     }
 
     /// Refuses a row whose parts do not belong together.

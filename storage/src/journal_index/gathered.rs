@@ -8,13 +8,49 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
 use std::ops::Range;
 
-/// A deed and when it was done.
-pub(super) struct Entry {
-    pub(super) deed: Deed<String>,
+/// A deed and when it was done. Each write is a new deed, so an entry with one record needs no allocation of its own.
+struct Entry {
+    /// Its texts are ranges of `Gathered::texts`.
+    deed: Deed<[u32; 2]>,
     /// The stamp of its last record.
-    pub(super) last_us: u64,
+    last_us: u64,
     /// Its records, counted from the first that the chapter can have, ascending.
-    pub(super) places: Vec<u16>,
+    places: Numbers,
+}
+
+impl Entry {
+    fn resolve<'a>(&'a self, texts: &'a str) -> Done<'a> {
+        let ranges = [self.deed.subject, self.deed.environment, self.deed.actor];
+        let deed = self.deed.with(ranges.map(|[start, end]| &texts[start as usize..end as usize]));
+        Done { deed, last_us: self.last_us, places: self.places.as_slice() }
+    }
+}
+
+/// A list that allocates only for its second number.
+#[derive(Default)]
+enum Numbers {
+    #[default]
+    Empty,
+    One(u16),
+    Many(Vec<u16>),
+}
+
+impl Numbers {
+    fn push(&mut self, number: u16) {
+        match self {
+            Numbers::Empty => *self = Numbers::One(number),
+            Numbers::One(first) => *self = Numbers::Many(vec![*first, number]),
+            Numbers::Many(all) => all.push(number),
+        }
+    }
+
+    fn as_slice(&self) -> &[u16] {
+        match self {
+            Numbers::Empty => &[],
+            Numbers::One(only) => std::slice::from_ref(only),
+            Numbers::Many(all) => all,
+        }
+    }
 }
 
 /// The records of a chapter as far as they were gathered.
@@ -26,13 +62,15 @@ pub(super) struct Gathered {
     pub(super) span: Range<u64>,
     /// Stamps of the first and the last of them.
     pub(super) stamps_us: [u64; 2],
-    pub(super) entries: Vec<Entry>,
+    entries: Vec<Entry>,
+    /// The texts of all entries.
+    texts: String,
     /// Of each record in turn, what stands for its request.
     pub(super) requests: Vec<u32>,
     /// Entries by the hash of their deed, or the next free number after it.
-    slots: HashMap<u64, usize>,
+    slots: HashMap<u32, u16>,
     /// Entries by the terms of their deed.
-    terms: HashMap<u32, Vec<usize>>,
+    terms: HashMap<u32, Numbers>,
     hasher: RandomState,
 }
 
@@ -45,6 +83,7 @@ impl Gathered {
             span: start..start,
             stamps_us: [0; 2],
             entries: Vec::new(),
+            texts: String::new(),
             requests: Vec::new(),
             slots: HashMap::new(),
             terms: HashMap::new(),
@@ -66,7 +105,7 @@ impl Gathered {
         let leaf = Leaf::decode(leaf)?;
         let place = self.place(self.span.end);
         let at = self.entry(&Deed::of(&leaf));
-        let entry = &mut self.entries[at];
+        let entry = &mut self.entries[usize::from(at)];
         entry.last_us = leaf.stamp_us;
         entry.places.push(place);
         if self.requests.is_empty() {
@@ -79,15 +118,18 @@ impl Gathered {
     }
 
     /// The entry of a deed, a new one where it was not done before.
-    fn entry(&mut self, deed: &Deed<&str>) -> usize {
-        let mut hash = self.hasher.hash_one(deed);
+    fn entry(&mut self, deed: &Deed<&str>) -> u16 {
+        let mut hash = self.hasher.hash_one(deed) as u32;
         loop {
             match self.slots.entry(hash) {
-                Slot::Occupied(slot) if self.entries[*slot.get()].deed.as_ref() == *deed => return *slot.get(),
+                Slot::Occupied(slot) if self.entries[usize::from(*slot.get())].resolve(&self.texts).deed == *deed => {
+                    return *slot.get();
+                }
                 Slot::Occupied(_) => hash = hash.wrapping_add(1),
                 Slot::Vacant(slot) => {
-                    let at = *slot.insert(self.entries.len());
-                    self.entries.push(Entry { deed: deed.owned(), last_us: 0, places: Vec::new() });
+                    let at = *slot.insert(u16::try_from(self.entries.len()).expect("a chapter has no more deeds than places"));
+                    let ranges = [deed.subject, deed.environment, deed.actor].map(|text| append(&mut self.texts, text));
+                    self.entries.push(Entry { deed: deed.with(ranges), last_us: 0, places: Numbers::Empty });
                     deed.terms().into_iter().for_each(|term| self.terms.entry(term).or_default().push(at));
                     return at;
                 }
@@ -104,28 +146,41 @@ impl Gathered {
 
     /// The places of the records with each term, ascending.
     pub(super) fn places_by_term(&self) -> BTreeMap<u32, Vec<u16>> {
-        let places = |entries: &[usize]| {
-            let mut places: Vec<u16> = entries.iter().flat_map(|at| self.entries[*at].places.iter().copied()).collect();
+        let places = |entries: &[u16]| {
+            let mut places: Vec<u16> =
+                entries.iter().flat_map(|at| self.entries[usize::from(*at)].places.as_slice()).copied().collect();
             places.sort_unstable();
             // Two fields of a deed may have the same term.
             places.dedup();
             places
         };
-        self.terms.iter().map(|(term, entries)| (*term, places(entries))).collect()
+        self.terms.iter().map(|(term, entries)| (*term, places(entries.as_slice()))).collect()
+    }
+
+    /// All deeds, in the order of their first records.
+    pub(super) fn deeds(&self) -> Vec<Done<'_>> {
+        self.entries.iter().map(|entry| entry.resolve(&self.texts)).collect()
     }
 
     /// Visits each deed that fits.
     pub(super) fn each(&self, wanted: &Wanted, mut visit: impl FnMut(Done<'_>)) {
         let mut fitting = |entry: &Entry| {
-            let deed = entry.deed.as_ref();
-            if wanted.fits_deed(&deed) {
-                visit(Done { deed, last_us: entry.last_us, places: &entry.places });
+            let done = entry.resolve(&self.texts);
+            if wanted.fits_deed(&done.deed) {
+                visit(done);
             }
         };
-        let with_term = |term: u32| self.terms.get(&term).map_or(&[][..], Vec::as_slice);
+        let with_term = |term: u32| self.terms.get(&term).map_or(&[][..], Numbers::as_slice);
         match wanted.terms().into_iter().map(with_term).min_by_key(|entries| entries.len()) {
-            Some(entries) => entries.iter().for_each(|at| fitting(&self.entries[*at])),
+            Some(entries) => entries.iter().for_each(|at| fitting(&self.entries[usize::from(*at)])),
             None => self.entries.iter().for_each(fitting),
         }
     }
+}
+
+/// Returns where the text starts and ends.
+fn append(texts: &mut String, text: &str) -> [u32; 2] {
+    let start = texts.len();
+    texts.push_str(text);
+    [start, texts.len()].map(|offset| u32::try_from(offset).expect("the names and subject of a record are far below 64 KiB"))
 }
