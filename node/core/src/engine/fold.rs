@@ -2,6 +2,7 @@
 
 use crate::engine::digests::Digests;
 use crate::engine::materializer::{Applied, Materializer};
+use crate::engine::payload_buffer::share_one_buffer;
 use crate::engine::snapshots::{IdleTrigger, Snapshots};
 use crate::engine::standing::Standing;
 use crate::engine::subscription::Activity;
@@ -210,6 +211,9 @@ impl Effects {
         for event in events.filter(|event| event.is_change()) {
             effects.changes += 1;
             effects.add(state, event);
+        }
+        if effects.added.len() > 1 {
+            share_one_buffer(effects.added.iter_mut().filter_map(|(_, _, payload)| Arc::get_mut(payload)));
         }
         effects
     }

@@ -13,6 +13,7 @@ pub(crate) mod fold;
 pub mod forward;
 mod handle;
 pub mod materializer;
+mod payload_buffer;
 pub mod proposer;
 mod role;
 pub mod rules;
