@@ -104,7 +104,7 @@ pub(crate) async fn clients(
     let others = vault::running(others).merge(features.http_routes());
     let plain = http::running(inside, board, door.clone(), others);
     let (reporter, probes) = tonic_health::server::health_reporter();
-    let routes = reflected(routes.add_service(probes))?;
+    let routes = reflected(routes.add_service(probes));
     let watching = tokio::spawn(report_health(reporter, health.clone()));
     let doorway = Arc::new(Doorway::new(files::room(connections_max)));
     let closing = tokio::spawn(doorway.clone().close(stop.clone(), DRAIN));
@@ -138,7 +138,7 @@ pub(crate) async fn sealed(
     for service in PROBED {
         reporter.set_service_status(service, ServingStatus::NotServing).await;
     }
-    let routes = reflected(routes.add_service(health))?;
+    let routes = reflected(routes.add_service(health));
     let doorway = Arc::new(Doorway::of_strangers(files::room(SEALED_CONNECTIONS_MAX)));
     let closing = tokio::spawn(doorway.clone().close(stop.clone(), SEALED_DRAIN));
     let incoming = doorway.open(listener, tls.clone(), public.proxy_protocol_networks());
@@ -161,21 +161,25 @@ fn server() -> Server {
         .concurrency_limit_per_connection(CALLS_PER_CONNECTION_MAX)
 }
 
-/// The services, with the one that describes them. What it says is put together once in a process.
-fn reflected(routes: Routes) -> Result<Routes, String> {
-    type Add = Box<dyn Fn(Routes) -> Routes + Send + Sync>;
-    static REFLECTION: LazyLock<Result<Add, String>> = LazyLock::new(|| {
+/// Adds the reflection services. They take megabytes and few clusters use them, so the first request builds them.
+fn reflected(routes: Routes) -> Routes {
+    static REFLECTION: LazyLock<Routes> = LazyLock::new(|| {
         let described = || {
             tonic_reflection::server::Builder::configure()
                 .register_encoded_file_descriptor_set(proto::DESCRIPTORS)
                 .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
         };
-        let current = described().build_v1().map_err(|error| error.to_string())?;
+        let current = described().build_v1().expect("the contract was compiled");
         // Older tools know only this one.
-        let older = described().build_v1alpha().map_err(|error| error.to_string())?;
-        Ok(Box::new(move |routes| routes.add_service(current.clone()).add_service(older.clone())))
+        let older = described().build_v1alpha().expect("the contract was compiled");
+        Routes::new(current).add_service(older)
     });
-    REFLECTION.as_ref().map(|add| add(routes)).map_err(Clone::clone)
+    let mut router = routes.into_axum_router();
+    for version in ["v1", "v1alpha"] {
+        let service = tower::service_fn(|request: Request<_>| tower::ServiceExt::oneshot(REFLECTION.clone(), request));
+        router = router.route_service(&format!("/grpc.reflection.{version}.ServerReflection/{{*rest}}"), service);
+    }
+    Routes::from(router)
 }
 
 /// What gRPC's own health service says of each service, kept as the node is. The cluster's service answers as long as the node runs; the
