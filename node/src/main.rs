@@ -174,6 +174,7 @@ enum KitSeal {
 fn main() -> ExitCode {
     node::memory::disable_huge_pages();
     node::memory::harden();
+    storage::idle::set_hook(node::memory::trim_if_due);
     node::files::raise_limit();
     storage_backup::keep_scratch_on_disk();
     let arguments = Arguments::parse();

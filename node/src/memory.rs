@@ -4,6 +4,7 @@
 //! `cluster-tests/tests/it/timed/memory.rs` in a core file of a node that was told not to protect itself.
 
 mod allocator;
+mod spare_mappings;
 mod trim;
 
 pub use allocator::Allocator;

@@ -15,6 +15,7 @@ pub mod disk;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod identity;
+pub mod idle;
 pub mod journal;
 pub mod journal_index;
 mod keyspace;

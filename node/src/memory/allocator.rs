@@ -5,6 +5,7 @@
 
 #![allow(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
 
+use super::spare_mappings::{SpareMappings, reusable_length};
 use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
 use std::ptr::null_mut;
@@ -16,6 +17,15 @@ const PAGE_BYTES: usize = 4096;
 const SPARSE_BYTES: usize = 256 << 10;
 /// From this size on, a block is a mapping of its own. mimalloc would clear a reused block by writing to it.
 const MAPPED_BYTES: usize = 2 << 20;
+/// Every block of mimalloc has this alignment.
+const WORD_BYTES: usize = size_of::<usize>();
+
+// SAFETY: this is the declaration in `mimalloc.h`. It accepts any size, and `MiMalloc` frees its blocks.
+unsafe extern "C" {
+    safe fn mi_malloc(bytes: usize) -> *mut libc::c_void;
+}
+
+static SPARE: SpareMappings = SpareMappings::new();
 
 /// The allocator of every program that runs a node: mimalloc (measured: a fifth less CPU for each operation than with the C library's).
 /// Freed memory is zeroed, so that a value is gone when the last buffer that held it is.
@@ -26,39 +36,65 @@ pub struct Allocator;
 unsafe impl GlobalAlloc for Allocator {
     #[inline(always)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: the caller's guarantees are passed on.
-        if is_mapped(layout) { map(layout.size()) } else { unsafe { MiMalloc.alloc(layout) } }
+        if let Some(length) = mapped_length(layout) {
+            map(length)
+        } else if layout.align() <= WORD_BYTES {
+            // `MiMalloc` always asks for an aligned block. That takes a slow path, and puts a block of exactly 48 or 96 bytes into the next size class.
+            mi_malloc(layout.size()).cast()
+        } else {
+            // SAFETY: the caller's guarantees are passed on.
+            unsafe { MiMalloc.alloc(layout) }
+        }
     }
 
     #[inline(always)]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: the caller's guarantees are passed on.
-        if is_mapped(layout) { map(layout.size()) } else { unsafe { MiMalloc.alloc_zeroed(layout) } }
+        if let Some(length) = mapped_length(layout) { map(length) } else { unsafe { MiMalloc.alloc_zeroed(layout) } }
     }
 
     #[inline(always)]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: the caller owns the block, which this allocator returned for this layout.
         unsafe {
-            if layout.size() < SPARSE_BYTES {
-                return ZeroAlloc(MiMalloc).dealloc(block, layout);
-            }
-            zero_used_pages(block, layout.size());
-            if is_mapped(layout) {
-                libc::munmap(block.cast(), layout.size());
+            if let Some(length) = mapped_length(layout) {
+                zero_used_pages(block, layout.size());
+                if !SPARE.keep(block, length) {
+                    libc::munmap(block.cast(), length);
+                }
+            } else if layout.size() < SPARSE_BYTES {
+                ZeroAlloc(MiMalloc).dealloc(block, layout);
             } else {
+                zero_used_pages(block, layout.size());
                 MiMalloc.dealloc(block, layout);
             }
         }
     }
 }
 
-#[inline(always)]
-fn is_mapped(layout: Layout) -> bool {
-    layout.size() >= MAPPED_BYTES && layout.align() <= PAGE_BYTES
+/// Returns the mappings that were kept for reuse to the kernel.
+pub(super) fn release_spare_mappings() {
+    SPARE.drain(|block, length| {
+        // SAFETY: it is a whole mapping that was freed, and this thread has taken it.
+        unsafe { libc::munmap(block.cast(), length) };
+    });
 }
 
+/// `None` for a block of mimalloc.
+#[inline(always)]
+fn mapped_length(layout: Layout) -> Option<usize> {
+    match layout.size() {
+        _ if layout.align() > PAGE_BYTES => None,
+        bytes @ MAPPED_BYTES.. => Some(bytes),
+        bytes => reusable_length(bytes),
+    }
+}
+
+#[cold]
 fn map(bytes: usize) -> *mut u8 {
+    if let Some(block) = SPARE.take(bytes) {
+        return block;
+    }
     let (access, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
     // SAFETY: a new anonymous mapping at an address that the kernel chooses affects no existing memory.
     let block = unsafe { libc::mmap(null_mut(), bytes, access, flags, -1, 0) };
@@ -88,6 +124,38 @@ unsafe fn zero_used_pages(block: *mut u8, bytes: usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    unsafe extern "C" {
+        fn mi_usable_size(block: *const libc::c_void) -> usize;
+    }
+
+    #[test]
+    fn a_block_is_aligned_and_one_that_fills_a_size_class_stays_in_it() {
+        for (bytes, alignment) in [(48, 8), (96, 8), (112, 8), (1280, 1), (8, 16), (96, 64)] {
+            let layout = Layout::from_size_align(bytes, alignment).unwrap();
+            // SAFETY: the block is from mimalloc, and is freed with its layout.
+            unsafe {
+                let block = Allocator.alloc(layout);
+                assert_eq!(block.addr() % alignment, 0, "{layout:?}");
+                assert!(alignment > WORD_BYTES || mi_usable_size(block.cast()) == bytes, "{layout:?}");
+                Allocator.dealloc(block, layout);
+            }
+        }
+    }
+
+    #[test]
+    fn a_reused_mapping_holds_nothing_of_its_earlier_block() {
+        for bytes in [120_000, 100_000, 128 << 10] {
+            let layout = Layout::from_size_align(bytes, 8).unwrap();
+            // SAFETY: all accesses are within the block, which is freed with its layout.
+            unsafe {
+                let block = Allocator.alloc_zeroed(layout);
+                assert!(std::slice::from_raw_parts(block, bytes).iter().all(|byte| *byte == 0));
+                block.write_bytes(1, bytes);
+                Allocator.dealloc(block, layout);
+            }
+        }
+    }
 
     #[test]
     fn every_byte_of_a_block_is_zeroed_and_none_beyond_it() {

@@ -4,6 +4,7 @@
 
 #![allow(unsafe_code, reason = "the mimalloc crate does not wrap `mi_collect`")]
 
+use super::allocator::release_spare_mappings;
 use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -23,6 +24,7 @@ pub fn trim_if_due() {
     }
     if LAST.get().is_none_or(|last| last.elapsed() >= INTERVAL) {
         mi_collect(true);
+        release_spare_mappings();
         LAST.set(Some(Instant::now()));
     }
 }

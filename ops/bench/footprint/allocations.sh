@@ -26,7 +26,7 @@ head -c 16 /dev/zero > "$home/counts"
 cat > "$bin/holdfastd" << EOF
 #!/bin/sh
 OFFSET_MALLOC=$(offset mi_malloc_aligned) OFFSET_ZALLOC=$(offset mi_zalloc_aligned) OFFSET_FREE=$(offset mi_free) \\
-    COUNTS_FILE='$home/counts' LD_PRELOAD='$home/count.so' exec '$programs/holdfastd' "\$@"
+    OFFSET_WORDS=$(offset mi_malloc) COUNTS_FILE='$home/counts' LD_PRELOAD='$home/count.so' exec '$programs/holdfastd' "\$@"
 EOF
 chmod +x "$bin/holdfastd"
 start_cluster 3

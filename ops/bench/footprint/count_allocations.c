@@ -1,6 +1,6 @@
 // Counts the allocations of a holdfastd that was started with this library in LD_PRELOAD. For measurements only, on x86-64.
 //
-// mimalloc is linked statically and cannot be interposed, so its three entry points are overwritten with jumps to functions that count
+// mimalloc is linked statically and cannot be interposed, so its four entry points are overwritten with jumps to functions that count
 // and then call the C library. allocations.sh passes their offsets, and the file that all nodes add to.
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -19,6 +19,10 @@ static void *allocate(size_t size, size_t alignment) {
     __atomic_fetch_add(&counts->allocations, 1, __ATOMIC_RELAXED);
     __atomic_fetch_add(&counts->bytes, size, __ATOMIC_RELAXED);
     return memalign(alignment, size);
+}
+
+static void *allocate_words(size_t size) {
+    return allocate(size, sizeof(size_t));
 }
 
 static void *allocate_zeroed(size_t size, size_t alignment) {
@@ -47,6 +51,7 @@ __attribute__((constructor)) static void start(void) {
     counts = mmap(NULL, sizeof *counts, PROT_READ | PROT_WRITE, MAP_SHARED, open(getenv("COUNTS_FILE"), O_RDWR), 0);
     if (counts == MAP_FAILED) abort();
     redirect("OFFSET_MALLOC", allocate);
+    if (*getenv("OFFSET_WORDS")) redirect("OFFSET_WORDS", allocate_words); // Older servers lack it.
     redirect("OFFSET_ZALLOC", allocate_zeroed);
     redirect("OFFSET_FREE", free);
 }

@@ -8,6 +8,7 @@ use super::{
     leaf_bytes,
     shared::{Shared, Task},
 };
+use crate::idle;
 use crate::segment::appender::Appender;
 
 /// The queue outlives the writer: whatever ends the thread, a panic included, no caller is left waiting.
@@ -116,9 +117,7 @@ impl Writer {
     /// Waits for something to do, and for more blocks to write with it: until a purge asks for a sync, blocks are durable in the log.
     fn wait_for_tasks(&self) -> Vec<Task> {
         let mut state = self.shared.state.lock();
-        while state.queue.is_empty() && !state.closing {
-            self.shared.work.wait(&mut state);
-        }
+        idle::wait_while(&self.shared.work, &mut state, |state| state.queue.is_empty() && !state.closing);
         if !self.gathering.is_zero() && state.may_gather() {
             state.gathering = true;
             self.shared.work.wait_for(&mut state, self.gathering);

@@ -5,7 +5,7 @@ use super::gathered::Gathered;
 use super::{JournalIndex, Source};
 use crate::journal::JournalError;
 use crate::materialized::{Database, DatabaseOptions, MaterializedError, RowOp};
-use crate::workers;
+use crate::{idle, workers};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -95,6 +95,7 @@ impl JournalIndex {
                     return self.close();
                 }
             }
+            idle::run_hook();
             let mut ended = self.ended.lock();
             if !*ended {
                 self.ending.wait_for(&mut ended, LOOK);

@@ -10,7 +10,7 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{WalOptions, core::WalCore, records::Record, shared::Shared};
-use crate::workers;
+use crate::{idle, workers};
 
 /// After this long without a request, a frame that only carries the watermark is written.
 const IDLE: Duration = Duration::from_millis(50);
@@ -49,7 +49,7 @@ impl WalDriver {
             }
             while state.queue.is_empty() && !state.closing {
                 if !mark_due {
-                    self.shared.work.wait(&mut state);
+                    idle::wait_while(&self.shared.work, &mut state, |state| state.queue.is_empty() && !state.closing);
                 } else if self.shared.work.wait_for(&mut state, IDLE).timed_out() && state.queue.is_empty() {
                     mark_due = false;
                     drop(state);
