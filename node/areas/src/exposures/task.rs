@@ -76,8 +76,9 @@ async fn search_leavers(services: &ServiceContext) -> Reply<()> {
 }
 
 async fn search_leaver(services: &ServiceContext, leaver: PrincipalName, left: Revision) -> Reply<()> {
-    let mut known = known_values::of(services, &leaver, Stamp(0)).await?;
-    unrestored::add_reads(services, &known_values::names_of(services, &leaver, Stamp(0)).await?, &mut known).await;
+    let names = known_values::names_of(services, &leaver, Stamp(0)).await?;
+    let mut known = known_values::of_names(services, &names, Stamp(0)).await?;
+    unrestored::add_reads(services, &names, &mut known).await;
     let mut rest = known_values::to_record(&services.view().state, &known, &ExposureCause::Leaver(leaver.clone()));
     let mut is_last = false;
     while !is_last {

@@ -21,14 +21,22 @@ pub type KnownValues = BTreeMap<ValueId, Access>;
 /// # Errors
 /// When this node's audit log cannot answer.
 pub async fn of(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<KnownValues> {
-    let (names, mut on_disk) = (names_of(services, principal, since).await?, Vec::new());
-    for name in &names {
+    of_names(services, &names_of(services, principal, since).await?, since).await
+}
+
+/// As [`of`], for a caller that already has the result of [`names_of`].
+///
+/// # Errors
+/// When this node's audit log cannot answer.
+pub async fn of_names(services: &ServiceContext, names: &BTreeSet<PrincipalName>, since: Stamp) -> Reply<KnownValues> {
+    let mut on_disk = Vec::new();
+    for name in names {
         let known = journal_index::known_to(&services.engine, name, journal_index::countable(&services.engine, since)).await;
         on_disk.extend(known.map_err(|why| Refused::unavailable(why.to_string()))?);
     }
     // After the search, so that the summary covers records which left the disk meanwhile.
     let (is_archived, view) = (journal_index::countable(&services.engine, since) > since, services.view());
-    let mut all = view.state.areas().exposures.held_by(&names);
+    let mut all = view.state.areas().exposures.held_by(names);
     // Only the summary names the proposer of a value that someone else has applied.
     all.retain(|(value, _)| is_archived || view.state.first_written(*value).is_some_and(|written| written >= since));
     for (version, access) in on_disk {
