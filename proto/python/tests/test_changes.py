@@ -5,13 +5,30 @@ import holdfast
 PASSWORD = "correct horse battery staple"
 
 
-def test_a_protected_folder_changes_only_through_approved_requests(connect, root, policy):
-    def person(name, *capabilities):
+@pytest.fixture
+def person(connect, root, policy):
+    def log_in(name, *capabilities):
         name = f"{name}-{root.environment}"
         grants = {"policies": [policy(*capabilities)], "ttl_ms": 600_000}
         root.request("POST", "/users", json={"name": name, "password": PASSWORD, "grants": grants})
         return connect(login=holdfast.PasswordLogin(name, PASSWORD))
 
+    return log_in
+
+
+def test_a_caller_who_may_only_apply_does_not_learn_whether_a_value_is_the_same(root, person):
+    ana, writer = person("ana", "read", "create", "update", "governance").changes, person("cy", "create", "update").changes
+    for name in "ab":
+        root.put(f"pay/{name}", "old")
+    ana.require("pay/")
+    request = ana.propose({"pay/a": "old", "pay/b": "other", "pay/c": "first"})
+    assert [item.kind for item in request.items] == ["same", "changed", "new"]
+    for shown in (writer.get(request.id), *writer.list()):
+        assert [item.kind for item in shown.items] == ["changed", "changed", "new"]
+    ana.cancel(request.id)
+
+
+def test_a_protected_folder_changes_only_through_approved_requests(root, policy, person):
     ana, ben = person("ana", "read", "create", "update", "delete", "destroy", "governance"), person("ben", "approve").changes
     for name in "abcdefg":
         root.put(f"pay/{name}", {"key": "old"})

@@ -5,6 +5,7 @@ use crate::api::{admin_requests, people};
 use node_core::status::Refused;
 use node_domain::areas::changes::{Change, ChangeItem, ChangeRequest, ChangeRule, Outcome, Step};
 use node_domain::command::Selection;
+use node_domain::guard::DifferenceKind;
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::{Asking, Capability};
 use node_domain::secret::AboutChange;
@@ -109,6 +110,11 @@ fn item(
         request.requested_by == asking.token.principal || may(Capability::Approve) || may(Capability::Read)
     });
     let difference = item.difference.clone().filter(|_| is_told).unwrap_or_default();
+    let kind = item.difference.as_ref().map(|difference| match difference.kind {
+        // It would confirm the current value to a caller who knows the proposed one.
+        DifferenceKind::Same if !is_told => DifferenceKind::Changed,
+        kind => kind,
+    });
     let reviewed_version = item.reviewed.map_or(0, |reviewed| reviewed.newest);
     let replaces_value = item.difference.is_some() && reviewed_version > 0;
     v1::ChangeItem {
@@ -116,7 +122,7 @@ fn item(
         action: item.step.word().to_owned(),
         detail: detail(item, reviewed_version),
         reviewed_version,
-        kind: item.difference.as_ref().map_or("", |difference| difference.kind.word()).to_owned(),
+        kind: kind.map_or("", DifferenceKind::word).to_owned(),
         new_bytes: difference.from_bytes,
         old_bytes: difference.to_bytes,
         fields_added: difference.added,
