@@ -68,6 +68,17 @@ impl ServiceContext {
     }
 
     pub(crate) async fn get_many(&self, caller: &Caller, message: &v1::GetManyRequest) -> Reply<v1::GetManyResponse> {
+        // Clients try another node only if the whole call fails.
+        self.read_batch(caller, message, |refused| refused.code() == Code::Unavailable).await
+    }
+
+    /// Reads with one decision. A value that cannot be read fails only its own result, unless `fails_all` accepts the error.
+    pub(crate) async fn read_batch(
+        &self,
+        caller: &Caller,
+        message: &v1::GetManyRequest,
+        fails_all: fn(&Refused) -> bool,
+    ) -> Reply<v1::GetManyResponse> {
         let command = parse_get_many(message);
         let done = self.submit(caller, message, command).await?;
         let environment = EnvironmentName::parse(&message.environment)?;
@@ -85,8 +96,7 @@ impl ServiceContext {
                 Err(rejection) => Err(name_missing_environment(rejection, &done.view.state).into()),
             };
             match opened {
-                // Clients try another node only if the whole call fails.
-                Err(refused) if refused.code() == Code::Unavailable => return Err(refused),
+                Err(refused) if fails_all(&refused) => return Err(refused),
                 opened => results.push(result(opened)),
             }
         }

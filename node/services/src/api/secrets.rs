@@ -356,7 +356,7 @@ async fn answer_group(
     let mut answers = Vec::new();
     for (environment, (ids, items)) in by_environment {
         let message = v1::GetManyRequest { environment, items };
-        let many = door.get_many(&door.measured(caller.again(), &message), &message).await;
+        let many = door.read_batch(&door.measured(caller.again(), &message), &message, |_| false).await;
         let results = match many {
             Ok(many) => many.results,
             Err(refused) if ids.len() == 1 => vec![reading::result(Err(refused))],
