@@ -128,3 +128,23 @@ async fn rows_that_nobody_reads_are_held_against_the_state_and_written_anew() {
     assert_eq!(damage_alerts(&client).await, 1);
     assert!(!repairs(&client).await.contains(&format!("repair.failed node-{}", victim + 1)));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pass_that_could_not_read_the_journal_is_not_complete() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    cluster.set("scrub.pause_ms=300");
+    cluster.start_all();
+    cluster.ready().await;
+    let client = cluster.client(None).await;
+    put_all(&client, 0..10).await;
+    snapshot_all(&cluster).await;
+    assert_eq!(indicator(&client, "verified").await.status, "pass");
+    // No other member has a copy of it.
+    let segment = files(&cluster, 0, "journal", "seg").into_iter().find(|file| used(file) > 0).unwrap();
+    flip_under(&segment, 0);
+    until("the scrub reports what it could not read", || async {
+        indicator(&client, "verified").await.says.contains("could not read a journal segment")
+    })
+    .await;
+}

@@ -202,7 +202,7 @@ impl Scrub {
         Ok(tried)
     }
 
-    /// Notes data that is not known to be damaged, but cannot be read now. Only the first of a pass is logged.
+    /// Notes data that this pass could not read to its end. Only the first of a pass is logged.
     fn skip(&self, what: &'static str, error: &dyn Display) {
         if self.skipped.get().is_none() {
             tracing::warn!(%error, "the integrity check could not read {what}");

@@ -55,10 +55,13 @@ impl Scrub {
         self.found(RepairPart::Journal, error.to_string());
         let mended = self.try_to(|| self.wait(records.replace(span)))?;
         if let Err(why) = mended {
+            self.skip("a journal segment", error);
             self.settled(RepairPart::Journal, Err(why));
             return Ok(None);
         }
-        Ok(self.read(|disk| records.journal.check_by(span.segment, disk)).ok().map(|checked| checked.next_seq))
+        let checked = self.read(|disk| records.journal.check_by(span.segment, disk));
+        self.unless_stopping()?;
+        Ok(checked.inspect_err(|error| self.skip("a journal segment", error)).ok().map(|checked| checked.next_seq))
     }
 
     /// A damaged older segment of the log is not needed once a snapshot holds what stands in it: the vote and the newest entries are in
@@ -90,6 +93,9 @@ impl Scrub {
         }
         self.found(RepairPart::Log, error.to_string());
         let mended = self.try_to(|| self.wait(self.leave_behind(segment)))?;
+        if mended.is_err() {
+            self.skip("a log segment", error);
+        }
         Ok(self.settled(RepairPart::Log, mended))
     }
 
@@ -135,6 +141,7 @@ impl Scrub {
         let deadline = Instant::now() + RENEWAL;
         while repairs.is_under_way(RepairPart::Snapshot) {
             if Instant::now() > deadline {
+                self.skip("a snapshot", &"it is damaged, and has not been replaced yet");
                 return Ok(false);
             }
             self.rest(Duration::from_millis(100))?;

@@ -27,7 +27,10 @@ impl Scrub {
                 // The journal is mended first; then the index can be held against it.
                 Err(IndexError::Journal(error)) => {
                     self.unless_stopping()?;
-                    tracing::debug!(%error, chapter = number, "the journal index could not be checked");
+                    // A chapter that was archived meanwhile needs no check.
+                    if index.stored().contains(&number) {
+                        self.skip("the records of the journal index", &error);
+                    }
                 }
             }
         }
