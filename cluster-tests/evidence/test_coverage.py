@@ -83,6 +83,7 @@ class Restores(CoverageCase):
         read = self.records("--operation secret.read")[0]["seq"]
         copies = "audit/*/*.records"
         until("the read is backed up", lambda: any(int(file.name.split("-")[1]) >= read for file in lost.backups.glob(copies)))
+        self.sh("holdfast audit checkpoint --out discarded")
         lost.kill(1)
         outage = datetime.now(timezone.utc).isoformat()
         restored = RestoredCluster(lost, lost.kit / "node1", 1, "--name", "early")
@@ -105,6 +106,16 @@ class Restores(CoverageCase):
         self.check_unused()
         self.cluster = restored
         self.check_report(f"--until {outage}")
+        self.check_discarded_checkpoint(saved)
+
+    def check_discarded_checkpoint(self, saved):
+        """The snapshot is older than the first checkpoint, so the restored cluster does not know the key that signed it."""
+        for flags in ("--from discarded", "1 --checkpoint discarded"):
+            self.assertIn(f"was restored to record {saved}", self.attempt(f"holdfast audit prove {flags}").stderr)
+        self.write(
+            "forged", self.read("report/checkpoint.txt").split("\n\n")[0] + "\n\n" + self.read("discarded").split("\n\n")[1]
+        )
+        self.assertIn("not signed by a quorum", self.attempt("holdfast audit prove --from forged").stderr)
 
     def check_report(self, period):
         """The period has lost records, and ends before the record of the restore."""

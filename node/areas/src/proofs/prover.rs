@@ -89,8 +89,26 @@ impl<'a> Prover<'a> {
 
     /// The checkpoint, and the keys of this cluster's nodes that signed it.
     fn trusted(&self, checkpoint: &Checkpoint) -> Result<(Checkpoint, Vec<[u8; 32]>), Refused> {
-        let signers = self.keys.verify(checkpoint).map_err(|why| unusable(&why))?;
+        let signers = self.keys.verify(checkpoint).map_err(|why| self.unverified(&checkpoint.head, &why))?;
         Ok((checkpoint.clone(), signers.iter().map(|key| key.public).collect()))
+    }
+
+    /// Keys and voters become known by signing. A restore or promotion loses those of later checkpoints, which may well be genuine.
+    fn unverified(&self, head: &TreeHead, why: &Invalid) -> Refused {
+        let (epoch, last) = (head.origin.epoch, head.last());
+        let knows_signers =
+            self.state.areas().proofs.voters().any(|voters| u64::from(voters.epoch) == epoch && last <= voters.to);
+        match self.state.recovery().timelines().iter().find(|timeline| u64::from(timeline.epoch) > epoch) {
+            Some(timeline) if head.origin.cluster == self.keys.cluster && !knows_signers => {
+                Refused::failed_precondition(format!(
+                    "the checkpoint ends at record {last}, but the cluster was restored to record {} or promoted there, and \
+                     cannot confirm who signed later: check it with `holdfast audit verify` and the keys that you saved then, \
+                     and use another checkpoint for the proof",
+                    timeline.after.0
+                ))
+            }
+            _ => unusable(why),
+        }
     }
 
     pub(super) async fn path(&mut self, head: &TreeHead, ranges: Vec<Range<u64>>) -> Result<Vec<Hash>, Refused> {
