@@ -77,6 +77,8 @@ SYSTEM = [
     Step("GET", "sys/auth/team/tune"),
     Step("POST", "sys/auth/team/tune", {"description": "of the team", "default_lease_ttl": "1h"}),
     Step("GET", "sys/auth/team/tune"),
+    Step("POST", "sys/auth/team/tune", {"max_lease_ttl": 12345678}),
+    Step("GET", "sys/auth/team/tune"),
     Step("POST", "auth/team/users/ana", {"password": "correct horse battery"}),
     Step("LIST", "auth/team/users"),
     Step("DELETE", "sys/auth/team"),

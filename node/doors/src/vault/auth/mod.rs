@@ -339,7 +339,8 @@ fn policies(token: &v1::Token, note: Option<&TokenNote>) -> Vec<String> {
 
 /// How long a token still lasts, to the nearest second; 0 where it has no end.
 fn seconds_left(token: &v1::Token, now: Stamp) -> u64 {
-    seconds_between(now.as_ms(), token.expires_at_ms)
+    // `now` is when the request arrived. A password hash or an identity provider can delay a new token by seconds.
+    seconds_between(now.as_ms().max(token.created_at_ms), token.expires_at_ms)
 }
 
 /// Whether a token comes from a login. Others are made with a token, or when the cluster is founded.
@@ -400,6 +401,12 @@ fn not_logged_in(status: Status, words: &str) -> Refusal {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_time_that_a_login_takes_is_not_added_to_its_lease() {
+        let token = v1::Token { created_at_ms: 5_000, expires_at_ms: 15_000, ..Default::default() };
+        assert_eq!([0, 5_000, 8_000].map(|ms| seconds_left(&token, Stamp(0).plus_ms(ms))), [10, 10, 7]);
+    }
 
     #[test]
     fn only_a_mount_that_is_there_from_the_start_has_names_without_its_path() {

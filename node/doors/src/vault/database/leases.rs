@@ -26,7 +26,7 @@ pub(in crate::vault) async fn answer(vault: &Vault, call: &Call, operation: &str
             Answer::keys(entries(names.iter().map(String::as_str), &format!("{}/", named.trim_end_matches('/'))))
         }
         ("lookup", Verb::Write) => look_up(call, &environment, &lease).await,
-        ("renew", Verb::Write) => renew(call, environment, lease).await,
+        ("renew", Verb::Write) => renew(vault, call, environment, lease).await,
         ("revoke", Verb::Write) => revoke(call, environment, lease, false).await,
         ("revoke-prefix" | "revoke-force", Verb::Write) => {
             let is_forced = operation == "revoke-force";
@@ -123,7 +123,7 @@ async fn look_up(call: &Call, environment: &str, name: &str) -> Result<Answer, R
     Ok(Answer::lease(&id, (lease.created_at_ms, lease.expires_at_ms), is_renewable, call.now))
 }
 
-async fn renew(call: &Call, environment: String, lease: String) -> Result<Answer, Refusal> {
+async fn renew(vault: &Vault, call: &Call, environment: String, lease: String) -> Result<Answer, Refusal> {
     let increment_ms = call.span_ms("increment")?.unwrap_or(0);
     let asked = v1::RenewLeaseRequest { environment, lease, increment_ms };
     let renewed = client!(call.asker(), leases_client::LeasesClient).renew(asked).await;
@@ -132,7 +132,8 @@ async fn renew(call: &Call, environment: String, lease: String) -> Result<Answer
         return Err(Refusal::bad("lease not found").recorded());
     }
     let renewed = renewed.map_err(missing_is("lease not found"))?.into_inner();
-    let lease_seconds = renewed.expires_at_ms.saturating_sub(call.now.as_ms()).div_ceil(1000);
+    let renewed_at = vault.door.view().state.stamp().max(call.now);
+    let lease_seconds = renewed.expires_at_ms.saturating_sub(renewed_at.as_ms()).div_ceil(1000);
     Ok(Envelope { lease_id: format!("{CREDENTIALS}{}", renewed.name), lease_seconds, ..Envelope::default() }.into())
 }
 

@@ -86,10 +86,9 @@ fn tune_auth(call: &Call, about: &mut Entry) -> Result<(), Refusal> {
         Some(_) => return Err(Refusal::bad("invalid token_type. Use default-service, default-batch, service or batch")),
     };
     put(about, AuthMount::TOKEN_TYPE, token_type);
-    for name in ["default_lease_ttl", "max_lease_ttl"] {
-        if !is_token_store && call.asks_for(name) && number(about, name) > LEASE_SECONDS {
-            call.warn(format!("{name} is longer than 32 days, which is the longest that a login lasts"));
-        }
+    // A longer `max_lease_ttl` needs no warning, which would turn 204 into 200: no login exceeds it.
+    if !is_token_store && call.asks_for("default_lease_ttl") && number(about, "default_lease_ttl") > LEASE_SECONDS {
+        call.warn("default_lease_ttl is longer than 32 days, which is the longest that a login lasts");
     }
     Ok(())
 }
