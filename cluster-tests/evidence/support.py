@@ -34,4 +34,8 @@ class Case(harness.Case):
         self.sh("cd report; cut -c 67- SHA256SUMS | xargs sha256sum > ../sums && mv ../sums SHA256SUMS && rm report.tlog-proof")
         digest = hashlib.sha256(self.read("report/SHA256SUMS").encode()).hexdigest()
         record = self.http("POST", "/api/v1/audit/reports", {"digest": digest})["record"]
-        self.sh(f"holdfast audit prove {record} --out report/report.tlog-proof")
+        self.sh(f"""set -e; cd report
+            holdfast audit prove {record} --out report.tlog-proof
+            sed '1,/^$/d' report.tlog-proof > ../sealed
+            rm -f report.consistency-proof
+            holdfast audit prove --from checkpoint.txt --checkpoint ../sealed --out report.consistency-proof""")

@@ -21,6 +21,11 @@ class Histories(unittest.TestCase):
             )
             self.assertEqual(f"{len(found.failures)} of {found.examined} fail", title.split(":")[0], title)
 
+    def test_the_verifier_knows_the_name_of_every_operation(self):
+        known = runpy.run_path(str(REPOSITORY / "ops/audit/verify-audit.py"))["NAMES"]
+        golden = (REPOSITORY / "node/domain/tests/golden/operations.txt").read_text().splitlines()
+        self.assertCountEqual([f"{name}: {number}" for number, name in known.items()], golden)
+
     def test_the_verifier_knows_every_operation_that_changes_a_secret(self):
         known = runpy.run_path(str(REPOSITORY / "ops/audit/verify-audit.py"))["OPERATIONS"]
         source = (REPOSITORY / "ops/cli/src/commands/audit/report/approvals/records.rs").read_text()

@@ -93,6 +93,33 @@ class Recounts(Case):
             done = self.fails(8, f"questions.violations.{member}", f"{VERIFY} --report report --bundle period.hfj")
             self.assertIn("rely on report.json", done.stdout)
 
+    def both_say(self, words, codes=(8, 1)):
+        for verifier, code in zip(VERIFIERS, codes, strict=True):
+            self.fails(code, words, f"{verifier} --keys keys --report report")
+
+    def test_the_author_of_a_report_cannot_rename_or_renumber_a_record(self):
+        report = self.report()
+        record = report["evidence"]["1"]
+        for evidence in (
+            {"1": {**record, "operation": "secret.read"}},
+            {"1": {**record, "operation": "new.name"}},
+            {"2": record},
+        ):
+            self.write("report/report.json", json.dumps({**report, "evidence": evidence, "layout_digest": "another"}))
+            self.record_again()
+            self.both_say("differs from its proof")
+
+    def test_the_record_of_a_report_must_continue_its_checkpoint(self):
+        self.sh("holdfast audit checkpoint --out earlier")
+        self.report()
+        for verifier in VERIFIERS:
+            self.assertNotIn("not linked", self.sh(f"{verifier} --keys keys --report report 2>&1"))
+        self.sh("rm report/report.consistency-proof && sed '1,/^$/d' report/report.tlog-proof > sealed")
+        self.both_say("not linked", (0, 0))
+        for ends in ("--from report/checkpoint.txt", "--from earlier --checkpoint sealed"):
+            self.sh(f"holdfast audit prove {ends} --out link && mv link report/report.consistency-proof")
+            self.both_say("is not shown to continue the log")
+
     def test_a_report_of_an_earlier_release_verifies_and_its_columns_have_kept_their_places(self):
         self.sh(f"tar xf {REPOSITORY}/cluster-tests/evidence/report-0.3.0.tar.gz")
         for verifier in VERIFIERS:

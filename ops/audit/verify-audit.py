@@ -80,6 +80,77 @@ BUILT_IN_CONTROLS = {
     "1afd37c9b2c5699664a1484a3b13b34ea3f7ff61984be86696ce9124836484d0",  # pci, format 2
     "15997fd61d1ca2db2fcefdaa9db2bdbb51e0bab416a6a05a6ef44d463825af10",  # gdpr, format 2
 }
+# A record has only the number of its operation. Numbers and names never change.
+NAMES_TEXT = """
+1:cluster.found 10:secret.put 11:secret.patch 12:secret.read 13:secret.set-metadata 14:secret.list 15:secret.search
+16:secret.history 17:secret.rollback 18:secret.delete 19:secret.undelete 20:secret.destroy 21:secret.copy 22:secret.move
+23:secret.transact 24:secret.watch 40:environment.list 41:environment.create 42:environment.set 50:token.create
+51:token.lookup-self 52:token.list 53:token.revoke 54:token.renew 55:token.lookup 56:token.use 60:policy.put 61:policy.read
+62:policy.list 63:policy.delete 64:role.put 65:role.read 66:role.list 67:role.delete 68:policy.test 69:policy.simulate
+70:audit.query 71:audit.tail 72:audit.export 73:audit.head 74:audit.readers 75:audit.seen 76:audit.totals 80:cluster.status
+81:cluster.add-learner 82:cluster.promote 83:cluster.remove 84:cluster.transfer-leader 85:cluster.snapshot 90:seal.init
+91:seal.unseal 92:seal.seal 93:seal.rekey 94:key.rotate-root 95:key.rotate 96:key.rewrap 97:key.retire 98:environment.seal
+99:environment.unseal 100:key.status 101:key.rotate-system 102:key.drop-roots 110:user.create 111:user.list 112:user.get
+113:user.disable 114:user.enable 115:user.delete 116:user.password 117:user.totp-enrol 118:user.totp-confirm
+119:user.totp-remove 120:user.unlock 121:login.password 122:login.machine 123:login.certificate 124:login.jwt 125:login.failed
+126:machine.create 127:machine.list 128:machine.delete 129:machine.secret-id 130:machine.secret-ids 131:machine.revoke-secret-id
+132:wrap.wrap 133:wrap.unwrap 134:wrap.lookup 135:wrap.end 136:cert-role.put 137:cert-role.list 138:cert-role.delete
+139:issuer.put 140:issuer.list 141:issuer.delete 142:cubbyhole.write 143:cubbyhole.read 144:cubbyhole.list 145:cubbyhole.delete
+170:alert.raise 171:alert.list 172:alert.acknowledge 173:alert.test 174:alert.deliver 175:sink.put 176:sink.delete 177:sink.list
+178:address.seen 180:promotion.plan 181:promotion.read 182:promotion.approve 183:promotion.reject 184:promotion.apply
+185:promotion.cancel 190:rule.put 191:rule.delete 192:rule.list 193:rule.check 196:user.grant 197:machine.grant
+230:snapshot.save 231:snapshot.saved 232:snapshot.failed 233:snapshot.list 234:snapshot.prune 235:snapshot.pruned
+236:snapshot.restore 237:drill.report 238:cluster.restored 239:cluster.recovered 240:journal.archived 250:cluster.drain
+251:cluster.resume 252:cluster.replace 253:cluster.demote 255:member.seen 256:member.left 257:member.announced 258:level.raised
+270:repair.began 271:repair.done 272:repair.failed 273:state.check 280:door.catch-up 281:seal.root 300:connection.put
+301:connection.check 302:connection.list 303:connection.delete 304:schedule.put 305:schedule.list 306:schedule.delete
+307:rotation.now 308:rotation.status 309:rotation.resume 310:rotation.cancel 311:rotation.began 312:rotation.failed
+313:rotation.undone 314:rotation.finished 315:rotation.ended 316:rotation.read 317:rotation.approve 318:rotation.reject
+320:creds-role.put 321:creds-role.list 322:creds-role.delete 323:creds.create 324:creds.made 325:lease.list 326:lease.renew
+327:lease.revoke 328:lease.forget 329:lease.expired 330:lease.failed 331:lease.ended 340:transit.create 341:transit.read
+342:transit.list 343:transit.configure 344:transit.rotate 345:transit.trim 346:transit.delete 347:transit.encrypt
+348:transit.decrypt 349:transit.rewrap 350:transit.data-key 351:transit.sign 352:transit.verify 353:transit.hmac
+354:transit.export 355:transit.backup 356:transit.restore 360:entity.put 361:entity.delete 362:entity.merge 363:entity.read
+364:entity.met 365:group.put 366:group.delete 367:group.read 380:pki.create 381:pki.import 382:pki.read 383:pki.list
+384:pki.configure 385:pki.delete 386:pki-role.put 387:pki-role.delete 388:pki.issue 389:pki.sign 390:pki.sign-any 391:pki.revoke
+392:pki.tidy 393:pki.crl 400:ssh-authority.put 401:ssh-authority.read 402:ssh-authority.delete 403:ssh-role.put
+404:ssh-role.read 405:ssh-role.list 406:ssh-role.delete 407:ssh.sign 408:ssh-password.create 409:ssh-password.use
+410:ssh-password.list 411:ssh-password.revoke 412:break-glass-profile.put 413:break-glass-profile.read
+414:break-glass-profile.list 415:break-glass-profile.delete 416:break-glass.request 417:break-glass.read 418:break-glass.list
+419:break-glass.approve 420:break-glass.deny 421:break-glass.withdraw 422:break-glass.activate 423:break-glass.end
+424:break-glass.review 425:break-glass.report 426:break-glass.use 427:break-glass.reminded 428:break-glass.cleaned-up
+429:break-glass.root 430:break-glass.expired 431:break-glass.password-reset 432:approval.list 450:scan.export 451:scan.report
+452:scan.leak 453:scan.consent 454:scan.withdraw 455:scan.consents 460:pipeline.put 461:pipeline.list 462:pipeline.delete
+463:pipeline.begin 464:pipeline.end 465:pipeline.release 466:pipeline.deploy 467:pipeline.expired 468:pipeline.runs
+469:pipeline.show 480:store.put 481:store.list 482:store.check 483:store.delete 484:store.down 485:store.up 486:route.put
+487:route.plan 488:route.list 489:route.status 490:route.check 491:route.pause 492:route.resume 493:route.delete
+494:route.copies 495:route.resolve 496:route.rotate 497:route.scanned 498:route.failover 499:route.return 500:route.removed
+501:sync.send 502:sync.confirm 503:sync.pull 504:sync.drift 505:sync.fail 506:sync.resolve 507:sync.remove 508:sync.rotate
+520:audit.checkpoint 521:audit.checkpoint-read 522:audit.keys 523:audit.prove 524:audit.summary 525:audit.report
+526:checkpoint.requested 527:checkpoint.signed 528:checkpoint.completed 529:checkpoint.published 540:audit-stream.put
+541:audit-stream.list 542:audit-stream.delete 543:audit-stream.delivered 544:audit-stream.failed 545:audit-retention.set
+546:audit-retention.read 547:snapshot.name 548:snapshot.unname 560:detection.list 561:detection.set 562:detection.silence
+563:detection.unsilence 564:detection.replay 565:detection.report 566:detection.escalate 567:detection.settle 568:canary.add
+569:canary.remove 570:canary.list 571:protection.list 572:protection.lift 573:protection.impose 574:protection.end
+575:protection.rotate 576:protection.count 600:posture.report 601:posture.inspect 602:policy.review 603:expiry.status
+604:expiry.set 605:expiry.rotate 606:expiry.notice 607:pdca.plan 608:pdca.do 609:pdca.check 610:pdca.act 611:pdca.show
+612:pdca.list 613:pdca.settings 614:pdca.set 615:maintenance.announce 616:maintenance.list 617:maintenance.cancel 620:group.sync
+660:policy.enforce 670:offboard.read 671:offboard.apply 672:offboard.pause 673:offboard.transfer 700:user.credentials
+710:secret.forward 740:application.event 760:timeline.forked 761:versions.reserved 780:audit.access 790:lockout.set
+791:lockout.read 800:login.ldap 801:mount.put 802:mount.delete 803:auth-method.put 804:auth-method.delete 805:login-settings.put
+806:login-settings.delete 807:token-role.put 808:token-role.delete 809:audit-device.put 810:audit-device.delete 811:quota.put
+812:quota.delete 813:password-policy.put 814:password-policy.delete 815:identity-token.put 816:identity-token.delete
+817:namespace.put 818:namespace.delete 850:checkpoint.witnessed 851:checkpoint.witness-refused 860:cluster.add-standby
+861:cluster.switch 862:standby.marked 863:standby.unmarked 870:standby.promote 871:branch.upload 872:branch.kept
+873:branch.close 880:person.update 881:login.cause 882:person.distinct 883:person.duplicates 884:issuer.history
+885:user.require-totp 890:rotation.key-requested 891:rotation.key-issued 892:rotation.key-revoked 900:environment.delete
+925:member.auto-promote 950:exposure.open 951:exposure.report 952:exposure.sign-off 953:offboard.sign-off 954:exposure.index
+960:change.rule-set 961:change.rule-remove 962:change.rule-list 963:change.propose 964:change.read 965:change.approve
+966:change.reject 967:change.cancel 968:change.apply 969:change.expire 970:change.rewrap 971:change.exception 972:change.bypass
+980:policy.grant 981:policy.grant-end 982:policy.grants 983:user.confirm
+"""
+NAMES = {int(number): name for number, name in (entry.split(":") for entry in NAMES_TEXT.split())}
+LINK = "report.consistency-proof"  # from checkpoint.txt to the checkpoint of report.tlog-proof; earlier releases wrote none
 
 
 def require(condition: object, why: str) -> None:
@@ -429,6 +500,14 @@ def controls_digest(report: dict[str, Any]) -> str:
     return sha256(json.dumps(rows, ensure_ascii=False, separators=(",", ":")).encode()).hex()
 
 
+def matches_proof(seq: str, listed: dict[str, Any], proven: dict[str, Any]) -> bool:
+    if str(proven.get("seq")) != seq or not proven.items() <= listed.items():
+        return False
+    number, name = proven["operation_number"], listed["operation"]
+    # The author's release, or this one, may be older than the operation.
+    return name in (NAMES.get(number), f"operation {number}") or (number not in NAMES and name not in NAMES.values())
+
+
 def verify_report(folder: Path, keys: Keys | None, controls: str | None = None) -> str:
     keys = keys or Keys(folder / "keys.txt")
     seal, manifest = verify_proof(folder / "report.tlog-proof", keys), (folder / "SHA256SUMS").read_bytes()
@@ -446,23 +525,25 @@ def verify_report(folder: Path, keys: Keys | None, controls: str | None = None) 
     require(controls in (None, digest), f"its controls have the digest {digest}, not the one given with --controls")
     advice = f"if you have reviewed and accept its questions and filters, give --controls {digest}"
     require(controls or digest in BUILT_IN_CONTROLS, f"its controls are not the built-in ones; {advice}")
-    head = "\n\n" + verify_checkpoint(folder / "checkpoint.txt", keys).message.decode()
+    checkpoint = verify_checkpoint(folder / "checkpoint.txt", keys)
+    head = "\n\n" + checkpoint.message.decode()
     for seq, record in records.items():
         require(record["proof"] in listed, f"record {seq} has no proof")
         proven = verify_proof(folder / record["proof"], keys)
         require(head in read_text(folder / record["proof"]), f"the proof of record {seq} is not for checkpoint.txt")
-        require("seq" in proven and proven.items() <= record.items(), f"record {seq} in report.json differs from its proof")
+        require(matches_proof(seq, record, proven), f"record {seq} in report.json differs from its proof")
+    unlinked = "report.tlog-proof is not shown to continue the log of checkpoint.txt"
+    require(seal["seq"] > checkpoint.last, unlinked)
+    if (folder / LINK).exists():
+        verify_proof(folder / LINK, keys)
+        ends = [checkpoint.message, checkpoints_in(folder / "report.tlog-proof")[0].message]
+        require([one.message for one in checkpoints_in(folder / LINK)] == ends, unlinked)
+    require(report["checkpoint"]["root"] == checkpoint.root.hex(), "report.json is not for checkpoint.txt")
     return f"{len(listed)} files are as {seal['actor']!a} recorded them at {seal['time']}, and {len(records)} records are proven"
 
 
 # --- The check change-approvals ---
-OPERATIONS = {
-    10: "secret.put", 11: "secret.patch", 13: "secret.set-metadata", 17: "secret.rollback", 18: "secret.delete",
-    19: "secret.undelete", 20: "secret.destroy", 21: "secret.copy", 22: "secret.move", 23: "secret.transact",
-    180: "promotion.plan", 182: "promotion.approve", 184: "promotion.apply", 314: "rotation.finished",
-    960: "change.rule-set", 961: "change.rule-remove", 963: "change.propose", 965: "change.approve",
-    968: "change.apply", 971: "change.exception",
-}  # fmt: skip
+OPERATIONS = {number: NAMES[number] for number in (10, 11, 13, *range(17, 24), 180, 182, 184, 314, 960, 961, 963, 965, 968, 971)}
 
 
 class Step(NamedTuple):
@@ -600,6 +681,7 @@ class History:
     def __init__(self) -> None:
         self.roots: dict[Prefix, tuple[bytes, Path]] = {}
         self.extensions: set[tuple[Prefix, Prefix]] = set()
+        self.unlinked: list[Prefix] = []  # the checkpoints of report.tlog-proof in folders without LINK
 
     def add(self, path: Path) -> Prefix:
         """Adds a checkpoint or proof, and returns its longest prefix."""
@@ -618,7 +700,11 @@ class History:
     def add_report(self, folder: Path) -> Prefix:
         for record in json.loads((folder / "report.json").read_bytes())["evidence"].values():
             self.add(folder / record["proof"])
-        self.add(folder / "report.tlog-proof")
+        seal = self.add(folder / "report.tlog-proof")
+        if (folder / LINK).exists():
+            self.add(folder / LINK)
+        else:
+            self.unlinked.append(seal)
         return self.add(folder / "checkpoint.txt")
 
     def add_export(self, ends: list[Prefix]) -> None:
@@ -693,7 +779,7 @@ def main() -> int:
     except INVALID as error:
         print(f"{path}: INVALID: {error}", file=sys.stderr)
         return 1
-    if not history.are_linked(*ends.values()):
+    if not history.are_linked(*ends.values(), *history.unlinked):
         print("warning: the files are not linked, so they could be of different histories", file=sys.stderr)
     if not keys:
         print("warning: the keys came from the same files, which anyone can create; give --keys", file=sys.stderr)

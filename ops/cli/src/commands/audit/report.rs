@@ -22,6 +22,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use proto_client::{Client, v1};
+use proto_proof::Proof;
 use serde_json::{Value, json};
 
 use super::{checkpoint, evidence, export};
@@ -134,7 +135,14 @@ impl Report {
         folder.add("verify-audit.py", render::VERIFIER.to_owned());
         folder.add(folder::REPORT, format!("{report:#}\n"));
         let digest = folder.add_manifest();
-        folder.add(folder::SEAL, seal(session, &client, &digest).await?);
+        let sealed = seal(session, &client, &digest).await?;
+        match link(&client, &checkpoint, &sealed).await? {
+            Some(proof) => folder.add(folder::LINK, proof),
+            None => session
+                .out
+                .warn("earlier records were reattached meanwhile, so the proofs are not linked; create the report again"),
+        }
+        folder.add(folder::SEAL, sealed);
         folder.write()?;
         self.conclude(session, &report, &digest)
     }
@@ -194,6 +202,19 @@ async fn seal(session: &Session, client: &Client, digest: &str) -> Result<String
     let request = v1::ProveRequest { records: vec![record], checkpoint: String::new() };
     let mut answer = checkpoint::once_signed(session, || proofs.prove(request.clone())).await.doing(doing)?;
     Ok(answer.proofs.pop().unwrap_or_default().text)
+}
+
+/// Proves that the checkpoint in `sealed` extends `old`. There is no such proof if their trees begin at different records.
+async fn link(client: &Client, old: &v1::Checkpoint, sealed: &str) -> Result<Option<String>, Failure> {
+    let Ok(Proof::Inclusion(proof)) = Proof::parse(sealed) else {
+        return Err(Failure::new(Exit::Integrity, "the cluster sent an invalid proof", "it is not an inclusion proof"));
+    };
+    if proof.checkpoint.head.origin.first != old.first_seq {
+        return Ok(None);
+    }
+    let request = v1::ProveConsistencyRequest { old_checkpoint: old.text.clone(), new_checkpoint: proof.checkpoint.to_string() };
+    let answer = client.proofs().prove_consistency(request).await.doing(|| "link the report to its checkpoint".to_owned())?;
+    Ok(Some(answer.text))
 }
 
 #[cfg(test)]

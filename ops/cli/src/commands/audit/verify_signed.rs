@@ -112,6 +112,7 @@ impl Signed {
             let result = folder::verify(path, keys, self.controls.as_deref(), &mut findings.history)?;
             report = findings.add(path, result);
             findings.ends.extend(report.as_ref().map(|report| prefix(&report.head)));
+            findings.ends.extend(report.as_ref().and_then(|report| report.unlinked.as_ref()).map(prefix));
         }
         if !self.checkpoint.is_empty() {
             require_given_start(&mut findings.results, self.proof.len());

@@ -1,7 +1,8 @@
 //! The folder of a report: how it is written, and how it is verified.
 //!
 //! `SHA256SUMS` lists every file. Its own digest is the subject of an `audit.report` record, which `report.tlog-proof` proves. So the
-//! signatures of the nodes cover each byte of the report.
+//! signatures of the nodes cover each byte of the report. That record is newer than `checkpoint.txt`, so `report.consistency-proof`
+//! shows that both are of one history.
 
 use std::{
     collections::BTreeMap,
@@ -28,6 +29,7 @@ pub(super) const CHECKPOINT: &str = "checkpoint.txt";
 pub(super) const KEYS: &str = "keys.txt";
 pub(super) const REPORT: &str = "report.json";
 pub(super) const SEAL: &str = "report.tlog-proof";
+pub(super) const LINK: &str = "report.consistency-proof";
 const MANIFEST: &str = "SHA256SUMS";
 /// The number of the operation `audit.report`.
 const AUDIT_REPORT: u64 = 525;
@@ -83,6 +85,8 @@ impl Folder {
 /// A report whose files, proofs and controls are valid. Its counts may still be wrong.
 pub(crate) struct VerifiedReport {
     pub(crate) head: TreeHead,
+    /// The checkpoint of [`SEAL`], if the folder has no [`LINK`]. Earlier releases wrote none.
+    pub(crate) unlinked: Option<TreeHead>,
     pub(super) content: Value,
     pub(super) catalog: Catalog,
     pub(super) records: BTreeMap<u64, Value>,
@@ -112,9 +116,9 @@ fn verify_files(
     };
     let mut verified = |name: &str| {
         let proven = text_of(&read(name)?).and_then(|text| history.add_proof(&path.join(name), &text, Some(&keys)));
-        proven.map(|(_, proven)| proven.document).map_err(|why| format!("{name}: {why}"))
+        proven.map(|(head, proven)| (head, proven.document)).map_err(|why| format!("{name}: {why}"))
     };
-    let (sealed, manifest) = (verified(SEAL)?, read(MANIFEST)?);
+    let ((seal_head, sealed), manifest) = (verified(SEAL)?, read(MANIFEST)?);
     let seal = sealed["record"].clone();
     if seal["operation_number"] != AUDIT_REPORT
         || seal["outcome"] != "done"
@@ -131,14 +135,19 @@ fn verify_files(
     let (head, checkpoint) = checkpoint.map_err(|why| format!("{CHECKPOINT}: {why}"))?;
     for (seq, record) in records {
         let name = record["proof"].as_str().filter(|name| listed.contains_key(name));
-        let proof = verified(name.ok_or_else(|| format!("record {seq} has no proof"))?)?;
+        let (_, proof) = verified(name.ok_or_else(|| format!("record {seq} has no proof"))?)?;
         if proof["checkpoint"] != checkpoint.document["checkpoint"] {
             return Err(format!("the proof of record {seq} is not for {CHECKPOINT}"));
         }
-        let proven = &proof["record"];
-        if PROVEN_FIELDS.iter().any(|field| proven[*field].is_null() || proven[*field] != record[*field]) {
+        if !matches_proof(seq, record, &proof["record"]) {
             return Err(format!("record {seq} in {REPORT} differs from its proof"));
         }
+    }
+    let link = path.join(LINK).exists().then(|| verified(LINK)).transpose()?;
+    let unlinked = link.is_none().then_some(seal_head);
+    let is_other = link.is_some_and(|(new, proof)| new != seal_head || proof["old"] != checkpoint.document["checkpoint"]);
+    if is_other || seal["seq"].as_u64() <= Some(head.last()) {
+        return Err(format!("{SEAL} is not shown to continue the log of {CHECKPOINT}"));
     }
     history.add_checkpoint(path, &head);
     if report["checkpoint"]["root"] != checkpoint.document["checkpoint"]["root"] {
@@ -150,11 +159,7 @@ fn verify_files(
     let digest = catalog.digest(&report["format"]);
     verify_controls(&digest, controls)?;
     let is_rendered = verify_layout(&report, &listed)?;
-    let (by, at) = (seal["actor"].as_str().unwrap_or_default(), seal["time"].as_str().unwrap_or_default());
-    let limit =
-        if is_rendered { "" } else { "; its page and tables come from a custom or earlier template, so rely on report.json" };
-    let claim =
-        format!("{} files are as {by} recorded them at {at}, and {} records are proven{limit}", listed.len(), records.len());
+    let claim = describe(&seal, listed.len(), records.len(), is_rendered);
     let document = json!({
         "kind": "report",
         "files": listed.len(),
@@ -164,7 +169,25 @@ fn verify_files(
         "controls_digest": digest,
         "page_verified": is_rendered,
     });
-    Ok((VerifiedReport { head, content: report, catalog, records }, Proven { claim, document }))
+    Ok((VerifiedReport { head, unlinked, content: report, catalog, records }, Proven { claim, document }))
+}
+
+fn describe(seal: &Value, files: usize, records: usize, is_rendered: bool) -> String {
+    let (by, at) = (seal["actor"].as_str().unwrap_or_default(), seal["time"].as_str().unwrap_or_default());
+    let limit =
+        if is_rendered { "" } else { "; its page and tables come from a custom or earlier template, so rely on report.json" };
+    format!("{files} files are as {by} recorded them at {at}, and {records} records are proven{limit}")
+}
+
+/// Whether the record that is listed under `seq` is the proven one.
+fn matches_proof(seq: &str, listed: &Value, proven: &Value) -> bool {
+    let (name, unnamed) = (listed["operation"].as_str().unwrap_or_default(), format!("operation {}", proven["operation_number"]));
+    let is_known = evidence::OPERATIONS.lines().any(|line| line.split(':').next() == Some(name));
+    // The author's release, or this one, may be older than the operation.
+    let is_named = proven["operation"] == name || name == unnamed || (proven["operation"] == unnamed && !is_known);
+    is_named
+        && proven["seq"].as_u64() == seq.parse::<u64>().ok()
+        && PROVEN_FIELDS.iter().all(|field| !proven[*field].is_null() && proven[*field] == listed[*field])
 }
 
 fn read_file(folder: &Path, name: &str) -> Result<Vec<u8>, String> {

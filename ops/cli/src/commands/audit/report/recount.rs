@@ -71,7 +71,7 @@ impl<'a> Recount<'a> {
     }
 
     pub(crate) fn finish(self, bundle: &SignedBundle) -> Result<Proven, String> {
-        let VerifiedReport { content, catalog, head, records } = self.report;
+        let VerifiedReport { content, catalog, head, records, .. } = self.report;
         if !records.contains_key(&self.oldest) {
             return Err("it has no proof of its oldest record".to_owned());
         }
