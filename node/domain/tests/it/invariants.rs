@@ -23,6 +23,18 @@ pub(crate) struct Step<'a> {
     pub(crate) after: &'a State,
 }
 
+/// A state with its pieces. Listing them is slow without optimization, so the checks of one step share the list.
+struct Listed<'a> {
+    state: &'a State,
+    pieces: Vec<Piece>,
+}
+
+impl<'a> Listed<'a> {
+    fn of(state: &'a State) -> Listed<'a> {
+        Listed { state, pieces: state.pieces().collect() }
+    }
+}
+
 /// All that one step must keep true.
 pub(crate) fn check_step(step: &Step<'_>) {
     stamps_strictly_increase(step);
@@ -33,8 +45,10 @@ pub(crate) fn check_step(step: &Step<'_>) {
     leaves_say_what_was_decided(step);
     what_changes_nothing_leaves_the_digest(step);
     environments_do_not_touch_each_other(step);
-    a_batch_on_moved_ground_changes_nothing(step);
-    receipts_are_bounded(step.after);
+    let after = Listed::of(step.after);
+    a_batch_on_moved_ground_changes_nothing(step, &after);
+    listed_receipts_are_bounded(&after);
+    listed_pieces_round_trip(&after);
     tokens_end_in_order(step.after);
     identities::check(step);
     uses_of_keys_are_counted(step.after);
@@ -99,8 +113,12 @@ pub(crate) fn head_equals_replay(head: &State, replayed: &State) {
 }
 
 pub(crate) fn pieces_round_trip(state: &State) {
-    let restored = restored(state);
-    assert_same_state(state, &restored);
+    listed_pieces_round_trip(&Listed::of(state));
+}
+
+fn listed_pieces_round_trip(listed: &Listed<'_>) {
+    let restored = rebuilt(listed.pieces.iter().cloned());
+    assert_same_as_listed(listed, &restored);
     tokens_end_in_order(&restored);
 }
 
@@ -226,19 +244,23 @@ fn environment_of(event: &Event) -> Option<&EnvironmentName> {
     }
 }
 
-pub(crate) fn a_batch_on_moved_ground_changes_nothing(step: &Step<'_>) {
+fn a_batch_on_moved_ground_changes_nothing(step: &Step<'_>, after: &Listed<'_>) {
     let batch = Batch { based_on: step.before.revision(), decisions: vec![step.decision.clone()] };
     let mut applied = step.before.clone();
     assert_eq!(applied.apply_batch(&batch), Ok(true));
-    assert_same_state(&applied, step.after);
+    assert_same_as_listed(after, &applied);
     let mut moved = step.after.clone();
     assert_eq!(moved.apply_batch(&batch), Ok(false));
-    assert_same_state(&moved, step.after);
+    assert_same_as_listed(after, &moved);
 }
 
 pub(crate) fn receipts_are_bounded(state: &State) {
+    listed_receipts_are_bounded(&Listed::of(state));
+}
+
+fn listed_receipts_are_bounded(listed: &Listed<'_>) {
     let receipts: Vec<_> =
-        state.pieces().filter_map(|piece| if let Piece::Receipt(receipt) = piece { Some(receipt) } else { None }).collect();
+        listed.pieces.iter().filter_map(|piece| if let Piece::Receipt(receipt) = piece { Some(receipt) } else { None }).collect();
     assert!(receipts.len() <= limits::RECEIPTS_MAX);
     let newest = receipts.last().map_or(0, |receipt| receipt.stamp.0);
     for receipt in &receipts {
@@ -258,10 +280,15 @@ pub(crate) fn tokens_end_in_order(state: &State) {
 
 /// Compares every piece, and the digest that is carried along.
 pub(crate) fn assert_same_state(one: &State, other: &State) {
-    assert_eq!(one.digest(), other.digest());
-    assert_eq!(one.pieces().count(), other.pieces().count());
-    for pair in one.pieces().zip(other.pieces()) {
-        let same = match &pair {
+    assert_same_as_listed(&Listed::of(one), other);
+}
+
+fn assert_same_as_listed(one: &Listed<'_>, other: &State) {
+    assert_eq!(one.state.digest(), other.digest());
+    let other = Listed::of(other);
+    assert_eq!(one.pieces.len(), other.pieces.len());
+    for pair in one.pieces.iter().zip(&other.pieces) {
+        let same = match pair {
             (
                 Piece::Head { cluster, epoch, revision, stamp, digest, policies_changed: _ },
                 Piece::Head {

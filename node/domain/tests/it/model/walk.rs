@@ -187,7 +187,6 @@ impl Walk {
         let before = self.replayed.clone();
         self.replayed.apply(&decision).expect("what is decided fits");
         invariants::check_step(&Step { before: &before, decision: &decision, after: &self.replayed });
-        invariants::pieces_round_trip(&self.replayed);
         assert_eq!(self.head.revision(), self.replayed.revision());
         if let Err(rejection) = &answer {
             assert!(matches!(&decision.events[..], [Event::Refused { rejection: recorded, .. }, noticed @ ..]

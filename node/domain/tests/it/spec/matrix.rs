@@ -51,6 +51,14 @@ const WORD_CHARS_MAX: usize = 28;
 
 /// A world in which all is there that a sample names, and everybody holds what he is called after.
 pub(super) fn full_world() -> World {
+    thread_local! {
+        // Many samples start from it, and building it checks all invariants after each request.
+        static BUILT: World = build_full_world();
+    }
+    BUILT.with(World::clone)
+}
+
+fn build_full_world() -> World {
     let world = given([
         added("live", 1),
         added("live", 2),
@@ -111,8 +119,8 @@ fn assert_recorded(asked: &Asked, operation: Operation) {
     assert!(first || (asked.answer.is_ok() && recorded.contains(&operation)), "{}: {recorded:?}", operation.word());
 }
 
-fn cell(world: &World, who: &str, operation: Operation) -> &'static str {
-    match sample(operation) {
+fn cell(world: &World, who: &str, operation: Operation, sample: Sample) -> &'static str {
+    match sample {
         Sample::Asked(request) => {
             let asked = world.clone().when(who, request);
             assert_recorded(&asked, operation);
@@ -147,7 +155,14 @@ static CELLS: LazyLock<HashMap<(Operation, &str), &str>> = LazyLock::new(|| {
     let others = world.clone().uncompared();
     // What root does is done to the same state as what others do.
     let row = |operation: &Operation| {
-        HOLDERS.map(|(who, _)| ((*operation, who), cell(if who == "root" { &world } else { &others }, who, *operation)))
+        let first = sample(*operation);
+        // Such a sample has its own world and caller, so every column would repeat the same request.
+        let is_uniform = matches!(first, Sample::Beside(..));
+        let of_root = cell(&world, "root", *operation, first);
+        HOLDERS.map(|(who, _)| {
+            let word = if is_uniform || who == "root" { of_root } else { cell(&others, who, *operation, sample(*operation)) };
+            ((*operation, who), word)
+        })
     };
     Operation::ALL.iter().flat_map(row).collect()
 });

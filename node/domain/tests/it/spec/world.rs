@@ -164,7 +164,6 @@ impl World {
         self.state.apply(&decision).expect("what is decided fits");
         if self.is_compared {
             invariants::check_step(&Step { before: &before, decision: &decision, after: &self.state });
-            invariants::pieces_round_trip(&self.state);
         }
         assert_eq!(self.head.revision(), self.state.revision());
         if let Err(rejection) = &answer {
