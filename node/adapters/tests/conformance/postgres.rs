@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::sync::OnceLock;
 
 use node_adapters::{Kind, Outside, Place, Rights, Tls, connect};
 
@@ -12,7 +11,7 @@ use crate::cases::{Client, Session, World, all_hold, login, refused, shows_no_pa
 use crate::cut::{Way, a_late_change_is_none, every_break_is_mended};
 use crate::end_state::{Owner, a_replica_ends_nothing, a_replica_is_refused, end_state_holds};
 use crate::page::{PASSWORD, commands};
-use crate::servers::{Server, Template, as_nobody, folder, free_port, hand_over, installed, run, until};
+use crate::servers::{Server, as_nobody, folder, free_port, hand_over, install_cached, installed, run, until};
 use crate::unreachable::webhooks;
 
 /// Who gets in: over TLS by a password, and to two databases in ways that nobody should allow.
@@ -34,8 +33,6 @@ const TRAPS: &str = "
     CREATE OPERATOR + (LEFTARG = numeric, RIGHTARG = integer, PROCEDURE = plus);
     ALTER ROLE app SET search_path = public, pg_catalog";
 
-static INSTALLED: OnceLock<Template> = OnceLock::new();
-
 struct Postgres {
     server: Server,
 }
@@ -51,7 +48,7 @@ impl Postgres {
         let (initdb, postgres) = (installed("initdb", "postgresql")?, installed("postgres", "postgresql")?);
         let (folder, port) = (folder(), free_port());
         let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
-        INSTALLED.get_or_init(|| Template::new(|folder| make(&initdb, folder))).copy(&folder);
+        install_cached(&initdb, &folder, || make(&initdb, &folder));
         std::fs::write(folder.join("entrances"), ENTRANCES).unwrap();
         run(Command::new("chmod").args(["600", &at("server.key")]));
         hand_over(&folder);

@@ -45,19 +45,24 @@ pub(crate) fn folder() -> PathBuf {
     folder
 }
 
-/// What an installer makes takes seconds, so all tests of a run copy the same. It goes when the run ends.
-pub(crate) struct Template(Server);
-
-impl Template {
-    /// `install` makes `data` in the folder.
-    pub(crate) fn new(install: impl FnOnce(&Path)) -> Template {
-        let folder = folder();
-        install(&folder);
-        Template(Server::start(folder, 0, vec!["sleep".to_owned(), "infinity".to_owned()], "KILL"))
-    }
-
-    pub(crate) fn copy(&self, to: &Path) {
-        run(Command::new("cp").arg("-a").arg(self.0.folder.join("data")).arg(to));
+/// Creates `data` in the folder. An installer takes seconds, so only the first test calls `install`, and the others copy its result.
+///
+/// Each test may have its own process, so the copy is kept in the target directory, until the installer or the tests change.
+pub(crate) fn install_cached(installer: &Path, folder: &Path, install: impl FnOnce()) {
+    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join(installer.file_name().unwrap());
+    std::fs::create_dir_all(&cache).unwrap();
+    let lock = std::fs::File::create(cache.join("lock")).unwrap();
+    lock.lock().unwrap();
+    let programs = [installer.to_owned(), std::env::current_exe().unwrap()];
+    let key = format!("{:?}", (is_root(), programs.map(|program| program.metadata().unwrap().mtime())));
+    let copy = |from: &Path, to: &Path| run(Command::new("cp").arg("-a").arg(from.join("data")).arg(to));
+    if std::fs::read_to_string(cache.join("key")).is_ok_and(|cached| cached == key) {
+        copy(&cache, folder);
+    } else {
+        run(Command::new("rm").args(["-rf", "key", "data"]).current_dir(&cache));
+        install();
+        copy(folder, &cache);
+        std::fs::write(cache.join("key"), key).unwrap();
     }
 }
 

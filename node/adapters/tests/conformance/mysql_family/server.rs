@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
 
 use node_adapters::{Kind, Outside, Place, Tls, connect};
 
@@ -11,7 +10,7 @@ use crate::authority::AUTHORITY;
 use crate::cases::{Client, Session, login};
 use crate::end_state::Owner;
 use crate::page::commands;
-use crate::servers::{Server, Template, as_nobody, folder, free_port, hand_over, installed, run, until};
+use crate::servers::{Server, as_nobody, folder, free_port, hand_over, install_cached, installed, run, until};
 use crate::unreachable::webhooks;
 
 const OWNER: &str = "
@@ -21,8 +20,6 @@ const OWNER: &str = "
 
 /// Passes every password policy of these tests.
 const STRONG: &str = "A-Password-For-Every-Policy-2468-+-+-+-+";
-
-static INSTALLED: [OnceLock<Template>; 2] = [OnceLock::new(), OnceLock::new()];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Flavor {
@@ -84,7 +81,7 @@ impl Database {
         let [installer, program, client] = flavor.programs()?;
         let (folder, port) = (folder(), free_port());
         let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
-        INSTALLED[flavor as usize].get_or_init(|| Template::new(|folder| flavor.install(&installer, folder))).copy(&folder);
+        install_cached(&installer, &folder, || flavor.install(&installer, &folder));
         hand_over(&folder);
         let mut command = as_nobody(&program);
         command.extend([
