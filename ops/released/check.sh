@@ -46,7 +46,7 @@ answers() {
     local expected=$1
     shift
     "$@" > "$home/answer" || return
-    python3 - "$expected" "$home/answer" << 'PY'
+    python3 -S - "$expected" "$home/answer" << 'PY'
 import json, sys
 
 def differing(was, now, at):

@@ -36,11 +36,11 @@ vault() {
 }
 
 # json NAME=TEXT…: an object of texts.
-json() { python3 -c 'import json, sys; print(json.dumps(dict(item.split("=", 1) for item in sys.argv[1:])))' "$@"; }
+json() { python3 -S -c 'import json, sys; print(json.dumps(dict(item.split("=", 1) for item in sys.argv[1:])))' "$@"; }
 
 # field data/token: what stands there in the answer that comes in.
 field() {
-    python3 -c 'import functools, json, sys
+    python3 -S -c 'import functools, json, sys
 step = lambda found, name: found[int(name) if isinstance(found, list) else name]
 print(functools.reduce(step, sys.argv[1].split("/"), json.load(sys.stdin)))' "$1"
 }
