@@ -17,9 +17,10 @@ cd "$(dirname "$0")/.."
 # Each of these has the machine to itself.
 exclusive=(build rust timing)
 # Then three lanes run side by side. The last has a lower priority, so it holds the phases without deadlines.
-first_lane=(aws rotation chaos sdk journeys web sync recovery)
-second_lane=(delivery evidence issuing)
-third_lane=(doctests verify scripts packages alerts scan released newcomer tour compat)
+first_lane=(aws rotation chaos sdk journeys sync recovery)
+second_lane=(delivery issuing web)
+# The checks that only compute come last, beside `recovery`, which mostly waits.
+third_lane=(released evidence newcomer tour compat doctests verify scripts packages alerts scan)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}" "${third_lane[@]}")
 # The optional phases do not fit the time budget, or download several hundred MB. After `stress`, they run in three lanes too.
 # `rustdoc` comes last, because it locks the build directory that the first three of the first lane need.
@@ -47,7 +48,19 @@ phase_rust() {
     export HOLDFAST_KILLS=${HOLDFAST_KILLS:-10} HOLDFAST_POWER_CUTS=${HOLDFAST_POWER_CUTS:-10} HOLDFAST_WALKS=${HOLDFAST_WALKS:-96}
     # The same commit gets the same cases here. Other runs of the property tests draw new ones.
     export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
-    nextest "not $(modules 'timed|slow|moto|mysql8|kube_apiserver|cloud_account')"
+    local chosen background code=0
+    chosen="not $(modules 'timed|slow|moto|mysql8|kube_apiserver|cloud_account')"
+    # These only compute and have no deadline, so they get the processor while the others wait for their servers.
+    local computing='package(node-domain-tests) or package(storage-crypto) or package(ops-scan)'
+    (
+        renice --priority 19 --pid "$BASHPID" > /dev/null
+        phase=rust-background NEXTEST_PROFILE=background nextest "($chosen) and ($computing)"
+    ) > "$target/rust-background.log" 2>&1 &
+    background=$!
+    nextest "($chosen) and not ($computing)" || code=$?
+    wait "$background" || code=$?
+    cat "$target/rust-background.log"
+    return "$code"
 }
 phase_stress() { nextest "$(modules 'slow|repeated')"; }
 phase_timing() { nextest "$(modules timed)" --test-threads "$(nproc)"; }
@@ -62,7 +75,7 @@ phase_issuing() { logged cluster-tests/issuing/run.sh; }
 phase_chaos() { cluster-tests/drills/chaos-smoke.sh 10s; }
 phase_sdk() { logged ops/checks/python-sdk.sh -rfEs; }
 phase_delivery() { logged python3 -B -m unittest discover -s ops/cli/e2e; }
-# Its tests mostly wait, and the other lanes have finished by then. The largest files start first, as they tend to take longest.
+# Its tests mostly wait, and the other lanes have stopped their servers by then. The largest files start first, as they tend to take longest.
 phase_recovery() {
     find cluster-tests/recovery -name 'test_*.py' -printf '%s %f\n' | sort -rn | cut -d ' ' -f 2 |
         logged xargs -n 1 -P 3 python3 -B -m unittest discover -s cluster-tests/recovery -p
@@ -133,7 +146,7 @@ partly() {
 nextest() {
     local code=0
     "$target/tools/python-tools/bin/cargo-nextest" nextest run --workspace --config-file .cargo/nextest.toml --filterset "$@" || code=$?
-    mv target/nextest/default/junit.xml "$target/nextest-$phase.xml"
+    mv "target/nextest/${NEXTEST_PROFILE:-default}/junit.xml" "$target/nextest-$phase.xml"
     not_checked_in "$target/nextest-$phase.xml"
     return "$code"
 }
