@@ -37,7 +37,7 @@ class Histories(unittest.TestCase):
 
 class Reports(Case):
     def start_cluster(self):
-        cluster = Cluster(1, "login.password_memory_kib=8192")
+        cluster = Cluster(1)
         self.addCleanup(cluster.stop)
         return cluster
 

@@ -37,7 +37,9 @@ class Cluster(testkit.Cluster):
         super().__init__(size)
         key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
         openssl(self.home, f"req -x509 {key} -subj /CN=clients -keyout client-ca.key -out client-ca.pem")
-        self.settings = [setting.replace("$HOME", str(self.home)) for setting in ("tls.client_ca=$HOME/client-ca.pem", *settings)]
+        # With the default cost, hashing takes most of the time of a test that logs in.
+        common = ("tls.client_ca=$HOME/client-ca.pem", "login.password_memory_kib=8192")
+        self.settings = [setting.replace("$HOME", str(self.home)) for setting in (*common, *settings)]
         self.start()
 
 

@@ -12,7 +12,7 @@ class Administration(Case):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.node = Cluster(1, "login.password_memory_kib=8192")
+        cls.node = Cluster(1)
         cls.addClassCleanup(cls.node.stop)
 
     def start_cluster(self):

@@ -3,10 +3,8 @@
 import base64
 import functools
 import hmac
-import os
 import re
 import time
-from unittest import mock
 from urllib.parse import parse_qs, urlsplit
 
 from harness import Case, Cluster
@@ -17,9 +15,7 @@ PASSWORD = "lantern orbit quilt seventeen"
 @functools.cache
 def cluster() -> Cluster:
     # These tests hash many passwords, which is slow at the default cost.
-    settings = {"PASSWORD_MEMORY_KIB": "64", "PASSWORD_PASSES": "1", "PASSWORD_LANES": "1"}
-    with mock.patch.dict(os.environ, {f"HOLDFAST_LOGIN_{name}": value for name, value in settings.items()}):
-        return Cluster(1)
+    return Cluster(1, "login.password_memory_kib=64", "login.password_passes=1", "login.password_lanes=1")
 
 
 def totp(uri: str) -> str:

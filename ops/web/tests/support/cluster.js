@@ -85,6 +85,7 @@ export class Cluster {
     // Long election timeouts, because a busy test machine is no failed leader.
     const common = [
       "login.weak_passwords=true",
+      "login.password_memory_kib=8192",
       `backup.to=${this.file("backups")}`,
       `journal.stream_directory=${this.directory}`,
       "replication.election_min_ms=2000",
