@@ -1,37 +1,16 @@
 //! Where chance comes from. The composition root names the real source; tests and simulations hand in a seeded one.
 
-use std::{
-    cell::RefCell,
-    sync::{Mutex, PoisonError},
-};
+use std::sync::{Mutex, PoisonError};
 
 use rand_chacha::{
     ChaCha20Rng,
     rand_core::{Rng as _, SeedableRng as _},
 };
 
-/// Bytes in a nonce of AES-GCM-SIV.
-pub const NONCE_BYTES: usize = 12;
-/// Nonces per system call.
-const NONCES_BUFFERED: usize = 64;
-
-thread_local! {
-    /// Random nonces, and how many of them are still unused.
-    static NONCES: RefCell<([[u8; NONCE_BYTES]; NONCES_BUFFERED], usize)> =
-        const { RefCell::new(([[0; NONCE_BYTES]; NONCES_BUFFERED], 0)) };
-}
-
 /// A source of random bytes for keys and nonces.
 pub trait Entropy: Send + Sync {
     /// Overwrites `bytes` with random ones.
     fn fill(&self, bytes: &mut [u8]);
-
-    /// A nonce for AES-GCM-SIV only. It may come from a buffer, which a cloned virtual machine would repeat: that cipher tolerates it.
-    fn siv_nonce(&self) -> [u8; NONCE_BYTES] {
-        let mut nonce = [0; NONCE_BYTES];
-        self.fill(&mut nonce);
-        nonce
-    }
 }
 
 /// Random bytes as an array, for ids, salts and nonces.
@@ -49,17 +28,6 @@ impl Entropy for OsEntropy {
     fn fill(&self, bytes: &mut [u8]) {
         // There is no safe way on without chance: a guessed nonce or key would be worse than a stop.
         getrandom::fill(bytes).expect("the operating system gives random bytes once it has booted");
-    }
-
-    fn siv_nonce(&self) -> [u8; NONCE_BYTES] {
-        NONCES.with_borrow_mut(|(nonces, unused)| {
-            if *unused == 0 {
-                self.fill(nonces.as_flattened_mut());
-                *unused = NONCES_BUFFERED;
-            }
-            *unused -= 1;
-            nonces[*unused]
-        })
     }
 }
 
@@ -89,13 +57,6 @@ mod tests {
         let first: [u8; 32] = random(&SeededEntropy::new(9));
         assert_eq!(first, random(&SeededEntropy::new(9)));
         assert_ne!(first, random(&SeededEntropy::new(10)));
-    }
-
-    #[test]
-    fn no_nonce_repeats_across_refills_or_threads() {
-        let take = || (0..3 * NONCES_BUFFERED).map(|_| OsEntropy.siv_nonce()).collect::<Vec<_>>();
-        let nonces = [take(), std::thread::spawn(take).join().unwrap()].concat();
-        assert_eq!(nonces.iter().collect::<std::collections::BTreeSet<_>>().len(), nonces.len());
     }
 
     #[test]

@@ -100,9 +100,8 @@ fn hash_into(context: &'static str, parts: &[&[u8]], derived: &mut [u8]) {
 /// Overwrites what functions that have just returned left on the stack: BLAKE3 copies keys there, and a core file would show them.
 #[inline(never)]
 fn clear_stack() {
-    // One `memset`: `Zeroize` would write word by word.
-    let left = [0_u64; 1024];
-    zeroize::optimization_barrier(&left);
+    let mut left = [0_u64; 1024];
+    left.zeroize();
 }
 
 impl PartialEq for Key {

@@ -16,13 +16,14 @@ use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use crate::{
-    entropy::{Entropy, NONCE_BYTES},
+    entropy::{self, Entropy},
     key::Key,
     secret_bytes::SecretBytes,
 };
 
 const VERSION: u8 = 1;
 const AES_256_GCM_SIV: u8 = 1;
+const NONCE_BYTES: usize = 12;
 const COMMITMENT_BYTES: usize = 32;
 const TAG_BYTES: usize = 16;
 const KEY_VERSION_AT: usize = 2;
@@ -81,7 +82,7 @@ impl Binding {
     /// A binding with no parts but the purpose.
     #[must_use]
     pub fn new(purpose: Purpose) -> Binding {
-        Binding { purpose, parts: Vec::with_capacity(128) }
+        Binding { purpose, parts: Vec::with_capacity(64) }
     }
 
     /// Adds bytes: an id, a name, a hash.
@@ -141,7 +142,7 @@ pub fn seal(key: &Key, key_version: u32, binding: &Binding, plaintext: &[u8], en
 
 /// Seals `plaintext` at the end of `blob`.
 pub fn seal_into(key: &Key, key_version: u32, binding: &Binding, plaintext: &[u8], entropy: &dyn Entropy, blob: &mut Vec<u8>) {
-    let nonce = entropy.siv_nonce();
+    let nonce: [u8; NONCE_BYTES] = entropy::random(entropy);
     let (encryption_key, commitment) = expand(key, binding.purpose, &nonce);
     blob.reserve(plaintext.len() + OVERHEAD_BYTES);
     blob.push(VERSION);
