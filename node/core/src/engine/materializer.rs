@@ -18,6 +18,7 @@ use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_cha
 use std::time::Duration;
 use storage::materialized::{MaterializedError, RowOp};
 use storage::workers;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::watch;
 
 /// Batches that may wait; beyond it the fold waits for the disk.
@@ -120,7 +121,11 @@ impl Materializer {
             Ok(()) | Err(TrySendError::Disconnected(_)) => {}
             Err(TrySendError::Full(work)) => {
                 tracing::warn!("the state database is {QUEUE_MAX} batches behind: waiting for the disk");
-                let _ = queue.send(work);
+                // This can last as long as a fill. The worker's other tasks, such as Raft's heartbeats, must go on.
+                let can_hand_over =
+                    Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+                let send = || drop(queue.send(work));
+                if can_hand_over { tokio::task::block_in_place(send) } else { send() }
             }
         }
     }
@@ -374,6 +379,20 @@ mod tests {
         let held: Vec<_> = gathered.payloads.values().flatten().map(|(key, payload)| (key.1, payload.is_some())).collect();
         assert_eq!(held, [(1, false), (2, false), (3, true)]);
         assert_eq!((gathered.revision, gathered.bytes), (7, 3 * ENTRY_BYTES + 1100));
+    }
+
+    #[test]
+    fn other_tasks_run_while_the_only_worker_waits_for_a_full_queue() {
+        let ((queue, work), (done, finished)) = (sync_channel::<Work>(0), sync_channel::<bool>(1));
+        let materializer = Materializer { queue: Some(queue), thread: None, own: None, failure: watch::channel(None).1 };
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
+        runtime.spawn(async move {
+            tokio::spawn(async move { done.send(work.recv().is_ok()) });
+            materializer.applied(Applied { revision: 1, added: Vec::new(), removed: Vec::new() });
+        });
+        let received = finished.recv_timeout(Duration::from_secs(60));
+        runtime.shutdown_background();
+        assert_eq!(received, Ok(true));
     }
 
     #[test]
