@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+from datetime import UTC, datetime
 
 import test_access_histories as histories
 from support import Case, Cluster, until
@@ -75,9 +76,9 @@ class Baselines(Case):
     def prove_slowly(self, unblock):
         """The node cannot sign without the first records. A repeated request would need yet another round."""
         command = ["holdfast", "audit", "prove", "--from", self.home / "old.checkpoint", "-o", "json"]
+        query = f"HOLDFAST_ENV= holdfast audit query --operation audit.prove --since {datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
         process = self.enterContext(subprocess.Popen(command, env=self.variables, stdout=subprocess.PIPE))
         self.addCleanup(process.kill)
-        query = "HOLDFAST_ENV= holdfast audit query --operation audit.prove --since 2s"
         until("it waits for a fixed record", lambda: any("record" in one["subject"] for one in self.json(query)["records"]))
         unblock()
         self.assertIn("text", json.loads(process.communicate(timeout=120)[0]))
