@@ -6,6 +6,7 @@ node HOME ID [SETTING...]     becomes that node, and logs to HOME/nodeID.log
 wait HOME ID...               waits until these nodes of a new cluster answer
 postgres PORT                 prints "ready", and serves until SIGTERM
 openbao PORT [FLAG...]        the same, with the root token `root`
+witness FOLDER                the same for a fake witness, with its state and its policy in that folder
 openbao-path                  prints the path of that program
 guide PAGE [HEADING...]       prints a script with the commands of that page of the manual, or of these sections
 blocks PAGE HEADING LANGUAGE  prints the code blocks of that section
@@ -20,6 +21,7 @@ from pathlib import Path
 
 from . import Cluster, Guide, OpenBao, Postgres, accept_invitation, free_ports
 from .company.serve import serve
+from .witness import PersistentWitness
 
 match sys.argv[1:]:
     case ["ports", count]:
@@ -38,6 +40,11 @@ match sys.argv[1:]:
     case ["postgres" | "openbao" as kind, port, *flags] if kind == "openbao" or not flags:
         signal.signal(signal.SIGTERM, lambda _number, _frame: sys.exit())
         with Postgres(int(port)) if kind == "postgres" else OpenBao(int(port), *flags):
+            print("ready", flush=True)
+            signal.pause()
+    case ["witness", folder]:
+        signal.signal(signal.SIGTERM, lambda _number, _frame: sys.exit())
+        with PersistentWitness(Path(folder)):
             print("ready", flush=True)
             signal.pause()
     case ["openbao-path"]:

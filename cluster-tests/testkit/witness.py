@@ -4,6 +4,7 @@ import base64
 import contextlib
 import hashlib
 import http.server
+import json
 import runpy
 import socket
 import subprocess
@@ -78,10 +79,12 @@ class LiteWitness(Witness):
 class FakeWitness(Witness):
     """Checks consistency proofs, but not the signatures of the nodes."""
 
-    def __init__(self) -> None:
+    def __init__(self, key: Path | None = None) -> None:
         super().__init__()
-        self.run("openssl", "genpkey", "-algorithm", "ed25519", "-out", "key")
-        self.public = self.run("openssl", "pkey", "-in", "key", "-pubout", "-outform", "der")[-32:]
+        self.key = key or self.home / "key"
+        if not self.key.exists():
+            self.run("openssl", "genpkey", "-algorithm", "ed25519", "-out", self.key)
+        self.public = self.run("openssl", "pkey", "-in", self.key, "-pubout", "-outform", "der")[-32:]
         self.trees: dict[str, tuple[int, bytes]] = {}
         self.both_roots = runpy.run_path(str(REPOSITORY / "ops/audit/verify-audit.py"))["both_roots"]
         self.fixed_answer: tuple[int, str] | None = None
@@ -124,5 +127,28 @@ class FakeWitness(Witness):
             return 422, ""
         self.trees[origin], now = (int(size), root), int(time.time())
         (self.home / "message").write_text(f"cosignature/v1\ntime {now}\n{head}\n")
-        signature = self.run("openssl", "pkeyutl", "-sign", "-rawin", "-inkey", "key", "-in", "message")
+        signature = self.run("openssl", "pkeyutl", "-sign", "-rawin", "-inkey", self.key, "-in", "message")
         return 200, f"— {self.name} {base64.b64encode(self.key_id + now.to_bytes(8, 'big') + signature).decode()}\n"
+
+
+class PersistentWitness(FakeWitness):
+    """Keeps its key and what it has cosigned in `folder`, and writes `folder`/policy. The first log that asks is registered."""
+
+    def __init__(self, folder: Path) -> None:
+        folder.mkdir(exist_ok=True)
+        super().__init__(folder.resolve() / "key")
+        self.file = folder / "trees.json"
+        if self.file.exists():
+            self.trees = {log: (size, bytes.fromhex(root)) for log, size, root in json.loads(self.file.read_text())}
+        (folder / "policy").write_text(self.policy)
+
+    @property
+    def name(self) -> str:
+        return "witness.example/persistent"
+
+    def add_checkpoint(self, request: str) -> tuple[int, str]:
+        if not self.trees:
+            self.trees[request.split("\n\n")[1].partition("\n")[0]] = 0, b""
+        answer = super().add_checkpoint(request)
+        self.file.write_text(json.dumps([(log, size, root.hex()) for log, (size, root) in self.trees.items()]))
+        return answer

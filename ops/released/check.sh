@@ -9,7 +9,7 @@
 # HOLDFAST_OLD: a `holdfast` program of the release; it asks today's servers the same questions, as a client that was not upgraded does.
 #
 # What is asked stands in areas/, beside what make.sh has a release store. The clusters listen on 127.0.0.1, on the ports that the files name:
-# 25601 to 25703 for 2779ac7, 26201 to 26303 for b73c0dc3, and 26001 to 26103 where make.sh was told no others. No connection in them leads to another machine.
+# 25601 to 25703 for 2779ac7, 26201 to 26303 for b73c0dc3, and 26001 to 26104 where make.sh was told no others. No connection in them leads to another machine.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."

@@ -2,28 +2,43 @@
 # has the cluster in kit/, what its clients have kept in kept/, and what the release has answered in expected/.
 
 # Each area has a file in areas/, with store_AREA and ask_AREA. The first is there in every release.
-areas=(basics logins vault keys certificates rotation approvals audit_streams posture protection proofs stores break_glass pipelines groups scan offboarding invitations)
+areas=(basics standby logins vault keys certificates rotation approvals audit_streams posture protection proofs stores break_glass pipelines groups scan offboarding invitations
+    witness integrations exposures changes grants)
 for area in "${areas[@]}"; do . "$here/areas/$area.sh"; done
 
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE HOLDFAST_ADDR HOLDFAST_ENV
 export HOLDFAST_YES=true HOLDFAST_TIMEOUT=30s
-nodes=()
+nodes=() witness=''
 
 end_nodes() {
-    for node in "${nodes[@]}"; do kill "$node" 2> /dev/null || true; done
-    for node in "${nodes[@]}"; do wait "$node" 2> /dev/null || true; done
-    nodes=()
+    for node in "${nodes[@]}" $witness; do kill "$node" 2> /dev/null || true; done
+    for node in "${nodes[@]}" $witness; do wait "$node" 2> /dev/null || true; done
+    nodes=() witness=''
 }
 
 # start_nodes VARIABLE=VALUE…: what the nodes alone find in their environment. Fails where they are no cluster after a minute.
 start_nodes() {
     address=$(sed -n 's/^addr = \["\([^"]*\)".*/\1/p' kit/client.toml)
-    for node in 1 2 3; do
-        env "$@" "$bin/holdfastd" server --config "kit/node$node/holdfast.toml" > "node$node.log" 2>&1 &
+    if [ -d kept/witness ]; then
+        PYTHONPATH=$here/../../cluster-tests python3 -B -m testkit witness kept/witness > witness.log &
+        witness=$!
+        eventually grep -qs '^ready$' witness.log || return
+        set -- "$@" HOLDFAST_CHECKPOINTS_EVERY_MS=3600000 "HOLDFAST_CHECKPOINTS_WITNESSES=$PWD/kept/witness/policy"
+    fi
+    for node in kit/node?; do
+        env "$@" "$bin/holdfastd" server --config "$node/holdfast.toml" > "${node#kit/}.log" 2>&1 &
         nodes+=($!)
     done
-    for _ in $(seq 300); do "$bin/holdfast" cluster status > status 2>&1 && return; sleep 0.2; done
-    return 1
+    eventually "$bin/holdfast" cluster status > status 2>&1
+}
+
+# eventually COMMAND…: waits up to a minute for background work, until the command succeeds.
+eventually() {
+    local deadline=$((SECONDS + 60))
+    until "$@"; do
+        [ "$SECONDS" -lt "$deadline" ] || return 1
+        sleep 0.2
+    done
 }
 
 # The command line of the release that asks.
@@ -33,6 +48,12 @@ holdfast() { "$program" "$@"; }
 vault() {
     curl --silent --show-error --fail-with-body --noproxy '*' --max-time 60 --cacert kit/ca.pem --header "X-Vault-Wrap-TTL: ${wrap-}" \
         --header "X-Vault-Token: ${token-$(< kit/root-token)}" --request "$1" ${3:+--data "$3"} "$address/v1/$2"
+}
+
+# rest PATH: a GET of the REST API, with the root token.
+rest() {
+    curl --silent --show-error --fail-with-body --noproxy '*' --max-time 60 --cacert kit/ca.pem \
+        --header "Authorization: Bearer $(< kit/root-token)" "$address/api/v1/$1"
 }
 
 # json NAME=TEXT…: an object of texts.

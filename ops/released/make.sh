@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Founds a cluster of three with the programs of a release, has it store something of every area, and packs that for check.sh, with what the
+# Founds a cluster of three and a standby with the programs of a release, has it store something of every area, and packs that for check.sh, with what the
 # release answers. Run it once for each release that lands, and commit RELEASE.tar.gz.
 #
 #   ops/released/make.sh BIN RELEASE [PORT]
@@ -46,11 +46,15 @@ until_gone() {
 }
 
 cd "$home"
-mkdir -p kept/logins expected
+mkdir -p kept/logins kept/witness expected
 "$bin/holdfastd" kit --out kit --port "$port" > /dev/null
+# Clients know only the voters.
+cp kit/client.toml voters.toml
+"$bin/holdfastd" kit --out kit --add --node "id=4,zone=west,client=127.0.0.1:$((port + 4)),peer=127.0.0.1:$((port + 104))" > /dev/null
+mv voters.toml kit/client.toml
 DAYS=36500 python3 "$here/../../cluster-tests/drills/compat/logins.py" kept/logins pipelines vault ci
 # Small files of log and journal: most of a large one would be empty.
-for node in 1 2 3; do
+for node in 1 2 3 4; do
     sed -i -e 's|^segment_bytes = .*|segment_bytes = 262144|' -e 's|^entries_kept = .*|entries_kept = 1|' -e '/^\[backup\]/a to = "../../set"' \
         -e '/^client_key = /a client_ca = "../../kept/logins/clients.pem"' "kit/node$node/holdfast.toml"
 done
@@ -80,7 +84,7 @@ until_gone 'kit/node*/data/journal/0000000100000001.seg'
 holdfast audit retention set 400d -e production
 
 # What is wrapped and opened again stands in the log alone. It fills the second file of that, too, and a snapshot lets go of both files.
-until [ "$(find kit -path '*/wal/0000000000000004.seg' | wc -l)" = 3 ]; do
+until [ "$(find kit -path '*/wal/0000000000000004.seg' | wc -l)" = 4 ]; do
     head -c 30000 /dev/urandom | holdfast wrap - -o raw > wrapped
     holdfast unwrap @wrapped -o raw > log
 done
@@ -91,17 +95,18 @@ holdfast snapshot save --incremental
 holdfast audit verify | grep -oE '[0-9]+:[0-9a-f]{64}' | tail -n 1 > expected/head
 # Each node hears within a second that set/ needs no more of its log.
 sleep 1
-for node in 1 2 3; do holdfast cluster snapshot --addr "https://127.0.0.1:$((port + node))"; done
+for node in 1 2 3 4; do holdfast cluster snapshot --addr "https://127.0.0.1:$((port + node))"; done
 until_gone 'kit/node*/data/wal/000000000000000[12].seg'
 for node in "${nodes[@]}"; do
     kill "$node"
     wait "$node"
 done
 nodes=()
+end_nodes
 
 printf '%s\n' "${areas[@]}" > areas
 # The index of the journal is built anew, and of two snapshots the newer one is enough.
 rm -rf kit/node*/data/index kit/node*/data/backups
-for node in 1 2 3; do find "kit/node$node/data/snapshots" -type f | sort | head -n -1 | xargs -r rm; done
+for node in 1 2 3 4; do find "kit/node$node/data/snapshots" -type f | sort | head -n -1 | xargs -r rm; done
 tar --owner=0 --group=0 --numeric-owner -cf - areas expected kept kit pw reader.token set | gzip -9 > "$here/$release.tar.gz"
 ls -l "$here/$release.tar.gz"
