@@ -3,11 +3,12 @@
 #   - nodes of both releases run together, have equal states and hand each other new root keys, and the way back works before the last node is new;
 #   - with the last one the feature level rises, every connection between nodes needs the proof of the ring, and the older release does not start
 #     any more;
-#   - every call is answered, nothing that was acknowledged is lost, and every journal verifies.
+#   - every call is answered, nothing that was acknowledged is lost, and every journal verifies;
+#   - from 0.3.0 on, at every step: SSO users keep their tokens and entities, a standby is in sync, a witness cosigns, and the backup is current.
 # Exits non-zero where anything is otherwise.
 #
 #   cluster-tests/drills/upgrade.sh OLD NEW        folders with holdfastd and holdfast of the older and of the newer release
-#   cluster-tests/drills/upgrade.sh b73c0dc3 NEW   OLD may also be a commit, which ops/released/build.sh builds first
+#   cluster-tests/drills/upgrade.sh c2d100c9 NEW   OLD may also be a commit, which ops/released/build.sh builds first
 #
 # OLD may be any release of feature level 1 or later, and NEW one of a higher level.
 set -euo pipefail
@@ -17,6 +18,8 @@ if [ -d "$1" ]; then old=$(cd "$1" && pwd); else old=$("$(dirname "$(realpath "$
 await_seconds=120
 . "$(dirname "$(realpath "$0")")/../testkit/kit.sh"
 required='from now on.* prove that they hold the'
+members=(1 2 3) settings=() callers=() has_sso=false
+declare -A entities
 
 fail() {
     printf 'drill-upgrade: %s\n' "$*" >&2
@@ -25,7 +28,7 @@ fail() {
 }
 # One node, asked by the command line of the older release: it is the last that people replace.
 at() { local node=$1; shift; "$old/holdfast" --addr "${urls[node]}" --timeout 5s "$@"; }
-start() { HOLDFAST_SCRUB_STATE_CHECK_MS=500 bin=$2 start_node "$1"; } # node, folder of the program
+start() { HOLDFAST_SCRUB_STATE_CHECK_MS=500 bin=$2 start_node "$1" "${settings[@]}"; } # node, folder of the program
 is_there() { at "$1" secret get drill/first -e production -o raw; }
 replace() { # node, folder of the program
     kill -TERM "${nodes[$1]}"
@@ -63,7 +66,7 @@ compared() { [ "$(newest version state.check)" -gt "$1" ]; }
 # once it answers after that.
 equal_states() {
     await "the states are compared" compared "$(newest seq secret.put)"
-    for node in 1 2 3; do await "node $node answers" is_there "$node"; done
+    for node in "${members[@]}"; do await "node $node answers" is_there "$node"; done
     ! grep -hE 'has come apart|has diverged' "$home"/node*.log || fail "the nodes have different states"
 }
 leads() {
@@ -75,39 +78,106 @@ new_root_key() {
     await "node $1 leads" leads "$1"
     await "a new root key reaches every node" "$old/holdfast" --timeout 20s operator rotate
 }
-# Writes and reads without end, with the programs of both releases in turns. Notes each write that was acknowledged.
+# call_on NAME TOKEN_FILE: writes and reads until told to stop, with the programs of both releases in turns. Notes the result of each call.
 call_on() {
-    local number=0 ask
-    while :; do
+    local number=0 programs=("$new" "$old") ask name value
+    until [ -e "$home/stop" ]; do
         number=$((number + 1))
-        ask=$([ $((number % 2)) = 0 ] && echo "$new" || echo "$old")/holdfast
-        if printf 'value %s' "$number" | "$ask" --timeout 10s secret put "drill/all/n$number" - -e production > /dev/null 2>> "$home/refused"; then
-            echo "n$number" >> "$home/acknowledged"
-            [ "$("$ask" --timeout 10s secret get "drill/all/n$number" -e production -o raw 2>> "$home/refused" || echo "value $number")" = "value $number" ] \
-                || echo "n$number" >> "$home/wrong"
-        fi
-    done
+        name=$1$number ask=("${programs[number % 2]}/holdfast" --timeout 10s --token-file "$2" -e production)
+        printf 'value %s' "$name" | "${ask[@]}" secret put "drill/all/$name" - -q > /dev/null || { echo "put:$name" >> "$home/failed"; continue; }
+        echo "$name" >> "$home/acknowledged"
+        value=$("${ask[@]}" secret get "drill/all/$name" -o raw) || { echo "get:$name" >> "$home/failed"; continue; }
+        [ "$value" = "value $name" ] || echo "$name" >> "$home/wrong"
+    done 2>> "$home/errors"
+}
+
+# Whether the older release is 0.3.0 or later.
+has_regions() { "$old/holdfast" cluster standby --help &> /dev/null; }
+add_standby() {
+    local port client peer
+    port=$(testkit ports 2)
+    client=127.0.0.1:$port peer=127.0.0.1:$((port + 1))
+    "$old/holdfastd" kit --out "$home/kit" --add --node "id=4,zone=west,client=$client,peer=$peer" > /dev/null
+    members+=(4) urls[4]=https://$client
+    start 4 "$old"
+    await "node 4 is a standby" at 1 cluster standby add 4 --zone west --client-address "$client" --peer-address "$peer"
+}
+# Its users have permissions only through their group at the provider.
+add_sso() {
+    command -v npm > /dev/null || { echo "NOT CHECKED: single sign-on, because npm is not installed"; return; }
+    tool oidc-provider > /dev/null
+    start_server '^ready$' python3 -B cluster-tests/drills/upgrade_sso.py serve "$home" "${urls[1]}"
+    at 1 policy put staff --allow 'production:drill/*:read,create' > /dev/null
+    at 1 group put staff --policy staff --alias staff --mount oidc > /dev/null
+    sso_login ana 1 1
+    has_sso=true
+}
+# sso_login NAME NODE NODE: begins at one node and ends at the other, as behind a load balancer. Writes NAME.token.
+sso_login() {
+    local login
+    login=$(python3 -B cluster-tests/drills/upgrade_sso.py login "$home" "$1" "${urls[$2]}" "${urls[$3]}") || fail "$1 cannot log in"
+    expect "the entity of $1" "${login% *}" "${entities[$1]:=${login% *}}"
+    (umask 077 && echo "${login#* }" > "$home/$1.token")
+    expect "what $1 reads" "$(at "$2" --token-file "$home/$1.token" secret get drill/first -e production -o raw)" first
+}
+cosigns() {
+    rm -f "$home/checkpoint"
+    at 1 audit checkpoint --out "$home/checkpoint" &&
+        "$new/holdfast" audit verify --keys "$home/audit.keys" --policy "$home/witness/policy" --checkpoint "$home/checkpoint"
+}
+is_backed_up() { [ "$("$new/holdfast" snapshot verify "$home/backups" -o json | field 'd["restorable"]["revision"]')" -ge "$1" ]; }
+# check_services NODE NODE: the nodes are those of the SSO login.
+check_services() {
+    has_regions || return 0
+    local record
+    record=$(newest seq secret.put)
+    if $has_sso; then sso_login ben "$1" "$2"; fi
+    await "the standby is in sync" at 1 cluster standby status
+    await "the witness cosigns" cosigns
+    await "record $record is in the backup" is_backed_up "$record"
 }
 
 say "three nodes of the older release: $("$old/holdfastd" --version), to become $("$new/holdfastd" --version)"
 after=$(newer_level)
 bin=$old create_cluster 3
+if has_regions; then
+    start_server '^ready$' python3 -B -m testkit witness "$home/witness"
+    settings=("backup.to=$home/backups" checkpoints.every_ms=3600000 "checkpoints.witnesses=$home/witness/policy")
+fi
 for node in 1 2 3; do start "$node" "$old"; done
 put_first() { printf 'first' | at 1 secret put drill/first - -e production; }
 await "the cluster answers" put_first
 for node in 1 2 3; do await "node $node answers" is_there "$node"; done
 before=0
 await "the older release has its feature level" risen
+if has_regions; then
+    add_standby
+    add_sso
+    at 1 snapshot save > /dev/null
+    at 1 audit keys --out "$home/audit.keys"
+fi
 before=$(level)
-call_on &
-caller=$!
+check_services 1 2
+call_on root "$home/kit/root-token" &
+callers+=($!)
+if $has_sso; then
+    call_on ana "$home/ana.token" &
+    callers+=($!)
+fi
+
+if has_regions; then
+    say "the standby is upgraded first"
+    replace 4 "$new"
+fi
 
 for node in 1 2; do
     say "node $node gets the newer release; both run together"
     replace "$node" "$new"
     together
     new_root_key "$node"
+    check_services "$node" 3
     new_root_key 3
+    check_services 3 "$node"
     together
     equal_states
 done
@@ -116,6 +186,7 @@ say "the way back: node 2 gets the older release again, then the newer one"
 replace 2 "$old"
 together
 equal_states
+check_services 1 2
 replace 2 "$new"
 together
 [ "$(level)" = "$before" ] || fail "the feature level has risen to $(level), which node 3 does not understand"
@@ -130,6 +201,7 @@ await "the feature level rises to $after" reached "$after"
 for node in 1 2 3; do await "node $node requires the proof" requires_proof "$node"; done
 together
 equal_states
+check_services 3 1
 
 say "the older release does not start any more"
 kill -TERM "${nodes[3]}"
@@ -143,23 +215,28 @@ start 3 "$new"
 await "node 3 answers" is_there 3
 
 say "what was acknowledged is there, on every node"
-kill "$caller" && wait "$caller" 2> /dev/null || true
+touch "$home/stop"
+for caller in "${callers[@]}"; do wait "$caller" || fail "a caller has stopped early"; done
 [ ! -e "$home/wrong" ] || fail "read back otherwise than written: $(head -n 3 "$home/wrong" | tr '\n' ' ')"
-for node in 1 2 3; do
+for node in "${members[@]}"; do
     at "$node" export -e production --prefix drill/all --format json > "$home/export$node.json"
     python3 - "$home/acknowledged" "$home/export$node.json" <<'PY' || fail "node $node has lost what was acknowledged"
 import json, sys
 names = open(sys.argv[1]).read().split()
 found = json.load(open(sys.argv[2]))
-lost = [name for name in names if found.get(name) != "value " + name[1:]]
+lost = [name for name in names if found.get(name) != "value " + name]
 print(f"{len(names)} acknowledged writes, {len(lost)} lost {lost[:3] if lost else ''}")
 sys.exit(bool(lost) or len(names) < 10)
 PY
 done
 "$new/holdfast" audit verify --all-nodes
-refused=$(grep -c '^error' "$home/refused" || true)
-[ "$refused" = 0 ] || { cat "$home/refused" >&2; fail "$refused calls had no answer"; }
+[ ! -e "$home/failed" ] || { cat "$home/errors" >&2; fail "these calls failed: $(xargs < "$home/failed")"; }
 echo "no call was lost"
+if has_regions; then
+    "$new/holdfast" snapshot verify "$home/backups" --seal-file "$home/kit/node1/seal.json"
+    # Her first login since the older release.
+    if $has_sso; then sso_login ana 1 2; fi
+fi
 
 say "the older release said why it did not start"
 grep -o 'the cluster uses features of level.*' "$home/node3.log" | tail -n 1 || fail "the older release does not say why it ended"
