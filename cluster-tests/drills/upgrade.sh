@@ -49,7 +49,7 @@ together() {
 }
 # newest FIELD OPERATION: a number in the newest record of this operation.
 newest() {
-    at 1 audit query --operation "$2" --limit 1 -o json | sed -n "s/.*\"$1\": \([0-9]*\).*/\1/p"
+    at 1 audit query --operation "$2" --limit 1 -o json -q | field "d['records'][0]['$1']"
 }
 level() { newest version level.raised; }
 risen() { [ "$(level)" -gt "$before" ]; }
