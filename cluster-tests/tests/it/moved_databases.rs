@@ -1,6 +1,7 @@
 //! Databases of a stopped node swapped, put back, or taken from another node: they are found and built anew, and no value is ever wrong.
 
 use cluster_tests::processes::{ProcessCluster, copy_directory};
+use cluster_tests::waiting::until;
 use proto::v1;
 use proto_client::Client;
 use std::path::PathBuf;
@@ -113,5 +114,34 @@ async fn databases_that_were_moved_are_built_anew_and_no_value_is_ever_wrong() {
     cluster.ready().await;
     let log = moved(&mut cluster, |cluster| replace(&other, &database(cluster, NODE, "production"))).await;
     assert!(log.contains("rebuilding it"), "{log}");
+    every_value_is_of(&cluster, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_databases_are_rebuilt_in_the_background() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    cluster.set("storage.value_cache_bytes=0");
+    cluster.start_all();
+    cluster.ready().await;
+    let client = cluster.client(None).await;
+    put_all(&client, 1).await;
+    for number in 0..17_u8 {
+        let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(vec![number; 1 << 20].into())) });
+        let request =
+            v1::PutRequest { environment: "staging".into(), path: format!("large/{number}"), value, ..Default::default() };
+        client.secrets().put(request).await.unwrap();
+    }
+    client.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
+
+    moved(&mut cluster, swap_environments).await;
+    every_value_is_of(&cluster, 1).await;
+    put_all(&cluster.client(None).await, 2).await;
+    every_value_is_of(&cluster, 2).await;
+
+    let is_filled = async || std::fs::read_to_string(cluster.log(NODE)).unwrap().contains("the databases are filled");
+    until("the databases are filled", is_filled).await;
+    let log = moved(&mut cluster, |_| ()).await;
+    assert!(!log.contains("rebuilding it"), "{log}");
     every_value_is_of(&cluster, 2).await;
 }
