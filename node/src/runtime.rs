@@ -17,7 +17,7 @@ use tokio::runtime::{Builder, Handle};
 use tokio::time::Instant;
 
 /// How often the load is measured while workers are suspended. A long task delays others by at most twice this.
-const CHECK: Duration = Duration::from_millis(10);
+const CHECK: Duration = Duration::from_millis(25);
 /// All workers resume when, on average, fewer than this many were idle during one check.
 const IDLE_MIN: f64 = 0.1;
 /// One worker is suspended when, on average, more than this many were idle during [`CALM`].
