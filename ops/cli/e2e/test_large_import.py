@@ -1,4 +1,4 @@
-"""A large file is imported in transactions, and each secret still has its own result."""
+"""Each secret of a large file has its own result, and the audit record of a single write."""
 
 import json
 
@@ -21,14 +21,12 @@ class LargeImport(CommandCase):
             if secret.get("version") != 1
         }
 
-    def transactions(self):
-        return self.records("-e $APP --operation secret.transact --limit 500")
-
     def test_every_secret_gets_its_value_its_version_and_its_record(self):
         self.put("k100", "old")
         self.assertEqual(self.run_import(0, "--overwrite"), {"k100": ("written", 2)})
         self.assertEqual(json.loads(self.sh("holdfast export --format json")), {name: f"value of {name}" for name in NAMES})
-        self.assertEqual(sorted(record["subject"] for record in self.transactions()), NAMES[16:])
+        records = self.records("-e $APP --operation secret.put --limit 500")
+        self.assertEqual(sorted(record["subject"] for record in records), sorted([*NAMES, "k100"]))
 
     def test_a_refusal_affects_only_its_own_secret(self):
         self.put("k145", "old")
@@ -37,10 +35,6 @@ class LargeImport(CommandCase):
         exceptions = self.run_import(9, "--skip-existing", HOLDFAST_TOKEN=token)
         self.assertEqual(exceptions, {"k145": ("skipped", None), "k147": ("failed", 4)})
         self.assertEqual(self.sh("holdfast get k145; holdfast get k146"), "oldvalue of k146")
-
-    def test_an_import_into_the_wrong_folder_sends_no_transaction(self):
-        self.assertEqual(len(self.run_import(4, HOLDFAST_TOKEN=self.token("$APP:other/*:create"))), len(NAMES))
-        self.assertEqual(self.transactions(), [])
 
 
 class RateLimit(Case):

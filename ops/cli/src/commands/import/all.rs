@@ -9,7 +9,7 @@ use proto_client::{Client, ClientError, v1};
 use serde_json::json;
 use tonic::Code;
 
-use super::{Import, vault};
+use super::{Import, vault, writer};
 use crate::{
     commands::{
         archive::{Archive, Environment, Policy, Role, VAULT_ENVIRONMENT},
@@ -21,9 +21,6 @@ use crate::{
     output::mask::harmless,
     settings::Session,
 };
-
-/// Limits the concurrent writes of large values, which must all meet their deadline.
-const BYTES_IN_FLIGHT_MAX: usize = 16 << 20;
 
 enum Outcome {
     Written,
@@ -55,8 +52,7 @@ pub(super) async fn run(session: &Session, options: &Import) -> Result<(), Failu
         report.add(format!("environment {name}{}", if is_usable { "" } else { " and its secrets" }), outcome)?;
         if is_usable {
             let versions = environment.secrets.iter().flat_map(|secret| &secret.versions);
-            let largest = versions.filter_map(|version| Some(version.value.as_ref()?.size_bytes())).fold(1, usize::max);
-            let in_flight = (BYTES_IN_FLIGHT_MAX / largest).clamp(1, bulk::CALLS_IN_FLIGHT);
+            let in_flight = writer::concurrency(versions.filter_map(|version| version.value.as_ref()));
             let mut outcomes = stream::iter(&environment.secrets).map(|secret| importer.secret(name, secret)).buffered(in_flight);
             let mut secrets = environment.secrets.iter();
             while let Some((outcome, secret)) = outcomes.next().await.zip(secrets.next()) {
