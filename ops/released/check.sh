@@ -90,7 +90,9 @@ check() {
     "$bin/holdfastd" kit --out kit --renew > /dev/null
     # Tokens and values end by the servers' clocks: a debug build takes the time at which the data was stored.
     stored=$(stat -c %Y expected/head)
-    if start_nodes HOLDFAST_CLOCK_OFFSET_MS=$(((stored - $(date +%s)) * 1000)); then
+    # With the default timeouts, nodes that get little processor time lose their leader.
+    local timeouts=(HOLDFAST_REPLICATION_{HEARTBEAT_MS=200,ELECTION_MIN_MS=1500,ELECTION_MAX_MS=2500})
+    if start_nodes "${timeouts[@]}" HOLDFAST_CLOCK_OFFSET_MS=$(((stored - $(date +%s)) * 1000)); then
         ask "$bin/holdfast" ''
         [ -z "$old" ] || ask "$old" ', asked by the old program'
         by=''
