@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Handle};
 use tokio::time::Instant;
 
-/// How often the load is measured while workers are suspended. A long task delays others by at most twice this.
+/// How often the load is measured while workers are suspended. A long task delays others by about twice this.
 const CHECK: Duration = Duration::from_millis(25);
 /// All workers resume when, on average, fewer than this many were idle during one check.
 const IDLE_MIN: f64 = 0.1;
