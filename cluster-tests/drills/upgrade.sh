@@ -100,7 +100,7 @@ add_standby() {
     "$old/holdfastd" kit --out "$home/kit" --add --node "id=4,zone=west,client=$client,peer=$peer" > /dev/null
     members+=(4) urls[4]=https://$client
     start 4 "$old"
-    await "node 4 is a standby" at 1 cluster standby add 4 --zone west --client-address "$client" --peer-address "$peer"
+    await "node 4 is a standby" "$old/holdfast" cluster standby add 4 --zone west --client-address "$client" --peer-address "$peer"
 }
 # Its users have permissions only through their group at the provider.
 add_sso() {
@@ -132,7 +132,7 @@ check_services() {
     local record
     record=$(newest seq secret.put)
     if $has_sso; then sso_login ben "$1" "$2"; fi
-    await "the standby is in sync" at 1 cluster standby status
+    await "the standby is in sync" "$old/holdfast" cluster standby status
     await "the witness cosigns" cosigns
     await "record $record is in the backup" is_backed_up "$record"
 }
@@ -153,7 +153,7 @@ await "the older release has its feature level" risen
 if has_regions; then
     add_standby
     add_sso
-    at 1 snapshot save > /dev/null
+    "$old/holdfast" snapshot save > /dev/null
     at 1 audit keys --out "$home/audit.keys"
 fi
 before=$(level)
