@@ -1,6 +1,9 @@
 //! What a node is in its cluster, derived from openraft's metrics.
 
-use openraft::{RaftMetrics, ServerState, async_runtime::watch::WatchReceiver, errors::Fatal, metrics::RaftServerMetrics};
+use openraft::{
+    RaftMetrics, ServerState, alias::WatchReceiverOf, async_runtime::watch::WatchReceiver, errors::Fatal,
+    metrics::RaftServerMetrics,
+};
 use tokio::sync::watch;
 
 use crate::{
@@ -75,18 +78,35 @@ pub(crate) fn leader(metrics: &RaftMetrics<TypeConfig>) -> Option<Leader> {
 
 /// Keeps `role` current until raft stops, and then says why it did.
 pub(crate) async fn follow(raft: Raft, role: watch::Sender<Role>) {
-    let mut metrics = raft.server_metrics();
+    publish(raft.server_metrics(), raft.metrics(), &role).await;
+    set(&role, Role::Stopped { reason: stop_reason(&raft) });
+}
+
+/// Publishes a role once both channels show it. Openraft updates `full` after `server`, and whoever acts on a new role reads `full`.
+/// Waiting on `full` alone would wake this task several times for each entry.
+async fn publish(
+    mut server: WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
+    mut full: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
+    role: &watch::Sender<Role>,
+) {
     loop {
-        let current = of(&metrics.borrow_and_update());
+        let (current, is_behind) = {
+            let (full, server) = (full.borrow_and_update(), server.borrow_and_update());
+            (of(&server), (full.state, full.vote, full.current_leader) != (server.state, server.vote, server.current_leader))
+        };
         // Raft publishes that it stops before it publishes why.
-        if !matches!(current, Role::Stopped { .. }) {
-            set(&role, current);
+        if !is_behind && !matches!(current, Role::Stopped { .. }) {
+            set(role, current);
         }
-        if metrics.changed().await.is_err() {
+        let changed = tokio::select! {
+            biased;
+            changed = server.changed() => changed,
+            changed = full.changed(), if is_behind => changed,
+        };
+        if changed.is_err() {
             break;
         }
     }
-    set(&role, Role::Stopped { reason: stop_reason(&raft) });
 }
 
 fn set(role: &watch::Sender<Role>, current: Role) {
@@ -108,5 +128,40 @@ pub(crate) fn stop_reason(raft: &Raft) -> String {
         Ok(()) => "raft ended without a reason: it panicked".to_owned(),
         Err(Fatal::Stopped) => "stopped".to_owned(),
         Err(fatal) => fatal.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{pin::pin, sync::Arc};
+
+    use futures::FutureExt;
+    use openraft::{async_runtime::watch::WatchSender, type_config::TypeConfigExt};
+
+    use super::*;
+    use crate::types::Vote;
+
+    #[test]
+    fn a_role_is_not_published_before_the_full_metrics_show_it() {
+        let (state, vote, current_leader) = (ServerState::Leader, Vote::new_committed(2, 1), Some(1));
+        let (_server_sender, server) = TypeConfig::watch_channel(RaftServerMetrics {
+            id: 1,
+            vote,
+            state,
+            current_leader,
+            last_leader_contact: None,
+            membership_config: Arc::default(),
+            committed_membership_config: Arc::default(),
+        });
+        let (full_sender, full) = TypeConfig::watch_channel(RaftMetrics::new_initial(1));
+        let role = watch::Sender::new(Role::Candidate);
+        let mut publishing = pin!(publish(server, full, &role));
+
+        assert!(publishing.as_mut().now_or_never().is_none());
+        assert_eq!(*role.borrow(), Role::Candidate);
+
+        assert!(full_sender.send(RaftMetrics { vote, state, current_leader, ..RaftMetrics::new_initial(1) }).is_ok());
+        assert!(publishing.now_or_never().is_none());
+        assert_eq!(*role.borrow(), Role::Leader { term: 2 });
     }
 }
