@@ -242,7 +242,7 @@ pub(super) static CAPS: &[Cap] = &[
     },
     Cap {
         name: "protected-folders",
-        max: limits::CHANGE_RULES_MAX,
+        max: limits::unreserved(limits::CHANGE_RULES_MAX),
         command: "change rule list",
         remedy: "protect their parent folders instead",
         measure: |state, meter| meter.total(state.areas.changes.rules().count()),

@@ -9,13 +9,14 @@ use std::collections::BTreeSet;
 /// Nothing removes their entries. They are large enough for a daily addition over ten years.
 const PERMANENT: [&str; 2] = ["system-key-versions", "distinct-people"];
 /// `create` cannot fill these: it reuses one name, or one person's share is smaller.
-const NOT_FILLED: [&str; 6] = [
+const NOT_FILLED: [&str; 7] = [
     "break-glass-requests",
     "emergency-rotations",
     "failing-rotations",
     "open-change-requests",
     "open-promotions",
     "pki-authorities",
+    "protected-folders",
 ];
 
 /// How to create and delete the item with a number, from 1.

@@ -132,3 +132,11 @@ fn an_environment_with_a_rule_cannot_be_deleted() {
     let world = given([done(protect("pay/", 1, &[]))]);
     world.when("root", environment_deletion::delete_environment(HOME)).then_fails_with("protected folders");
 }
+
+#[test]
+fn the_gauge_of_protected_folders_is_full_at_the_first_refusal() {
+    let cap = node_domain::capacity::caps().find(|cap| cap.name == "protected-folders").unwrap();
+    let mut world = given([]).uncompared();
+    world.establish_all((0..cap.max).map(|number| protect(&format!("pay/{number}/"), 1, &[])));
+    world.when("root", protect("pay/more/", 1, &[])).then_fails_with("is reserved for others");
+}
