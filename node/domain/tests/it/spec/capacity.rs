@@ -19,6 +19,9 @@ const NOT_FILLED: [&str; 7] = [
     "protected-folders",
 ];
 
+/// A shared cap has a reserve of a quarter beyond its gauge's limit. The largest shared caps have this many items in it.
+const RESERVE_MAX: usize = 2_000;
+
 /// How to create and delete the item with a number, from 1.
 pub(super) struct Turnover {
     /// The caps that it counts towards, the one that fills first at the front.
@@ -109,8 +112,8 @@ impl Turnover {
         (self.create)(&mut world, 1);
         let rounds = self.caps.iter().map(|name| {
             let Usage { cap, used, .. } = fullest(&world, name);
-            // A shared cap has a reserve beyond its gauge's limit.
-            (cap.max * 5 / 4).checked_div(used - fullest(&empty, name).used).expect("the gauge rises") + 1
+            let (step, reserve) = (used - fullest(&empty, name).used, cap.max / 4);
+            (cap.max + reserve.min(RESERVE_MAX * step)).checked_div(step).expect("the gauge rises") + 1
         });
         let rounds = rounds.filter(|rounds| *rounds <= rounds_max).max().unwrap_or(2);
         (self.delete)(&mut world, 1);
@@ -132,8 +135,8 @@ impl Turnover {
 }
 
 /// Each runs in a thread that is named for its cap, so that a failure names it.
-fn check_all(rounds_max: usize, filled_max: usize) {
-    let failed = turnovers().filter_map(|turnover| {
+fn check_all(rounds_max: usize, filled_max: usize, is_selected: fn(&str) -> bool) {
+    let failed = turnovers().filter(|turnover| is_selected(turnover.caps[0])).filter_map(|turnover| {
         let thread = std::thread::Builder::new().name(turnover.caps[0].to_owned());
         thread.spawn(move || turnover.check(rounds_max, filled_max)).unwrap().join().is_err().then_some(turnover.caps[0])
     });
@@ -148,12 +151,25 @@ fn every_cap_has_a_turnover() {
 
 #[test]
 fn small_caps_warn_in_time_and_deleting_makes_room() {
-    check_all(330, 300);
+    check_all(330, 300, |_| true);
 }
 
+/// Each of these makes about two million requests. As separate tests, they can use several cores.
 mod slow {
+    use super::check_all;
+
     #[test]
-    fn large_caps_warn_in_time_and_deleting_makes_room() {
-        super::check_all(usize::MAX, 1_000);
+    fn revoking_tokens_makes_room() {
+        check_all(usize::MAX, 1_000, |name| name == "child-tokens");
+    }
+
+    #[test]
+    fn pruning_exposures_makes_room() {
+        check_all(usize::MAX, 1_000, |name| name == "exposures");
+    }
+
+    #[test]
+    fn other_large_caps_warn_in_time_and_deleting_makes_room() {
+        check_all(usize::MAX, 1_000, |name| !matches!(name, "child-tokens" | "exposures"));
     }
 }
