@@ -28,11 +28,13 @@ class Operator:
         left: list[Any] = []
 
         def is_empty() -> bool:
-            left[:] = self._open_work()
+            left[:], count = self._open_work(), len(ran)
             for finding in left:
                 if finding["fix"] not in ran:
                     ran.add(finding["fix"])
                     self._fix(finding)
+            if len(ran) > count:
+                left[:] = self._open_work()
             return not left
 
         try:

@@ -28,7 +28,8 @@ class FakeClock:
         FakeClock.variables = {
             "LD_PRELOAD": str(LIBRARY),
             "FAKETIME_TIMESTAMP_FILE": str(self._file),
-            "FAKETIME_CACHE_DURATION": "1",
+            # The file is read again when more whole seconds than this have passed.
+            "FAKETIME_CACHE_DURATION": "0",
             "FAKETIME_DONT_FAKE_MONOTONIC": "1",
             # With this workaround on, timed waits return at once and idle threads spin.
             "FAKETIME_FORCE_MONOTONIC_FIX": "0",
@@ -59,7 +60,7 @@ class FakeClock:
         return int(time.time()) + FakeClock._offset_s
 
     def set(self, days: float) -> None:
-        """Puts the clock this far ahead of the real one. Running processes follow within two seconds."""
+        """Puts the clock this far ahead of the real one. Running processes follow within a second."""
         FakeClock._offset_s = round(days * 86_400)
         new = self._file.with_suffix(".new")
         new.write_text(f"{FakeClock._offset_s:+}\n")
