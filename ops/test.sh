@@ -22,12 +22,12 @@ second_lane=(delivery issuing web)
 # The checks that only compute come last, beside `recovery`, which mostly waits.
 third_lane=(released evidence newcomer tour compat doctests verify scripts packages alerts scan)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}" "${third_lane[@]}")
-# The optional phases do not fit the time budget, or download several hundred MB. After `stress`, they run in three lanes too.
+# The optional phases do not fit the time budget, or download several hundred MB. After `stress`, they run in three lanes, beside `decade`.
 # `rustdoc` comes last, because it locks the build directory that the first three of the first lane need.
 first_optional_lane=(mysql kubernetes cloud drills browser chart witness)
-second_optional_lane=(decade stores buckets terraform pipelines grpc)
+second_optional_lane=(stores buckets terraform pipelines grpc)
 third_optional_lane=(manual policies fuzz rustdoc)
-optional=(stress "${first_optional_lane[@]}" "${second_optional_lane[@]}" "${third_optional_lane[@]}")
+optional=(stress decade "${first_optional_lane[@]}" "${second_optional_lane[@]}" "${third_optional_lane[@]}")
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/tools/node-readers/node_modules
@@ -204,11 +204,12 @@ run_defaults() {
 run_optional() {
     local name
     run stress
+    run_lane 0 decade > "$target/decade-optional-lane.log" 2>&1 &
     run_lane 0 "${second_optional_lane[@]}" > "$target/second-optional-lane.log" 2>&1 &
     run_lane 10 "${third_optional_lane[@]}" > "$target/third-optional-lane.log" 2>&1 &
     run_lane 0 "${first_optional_lane[@]}"
     wait
-    cat "$target"/{second,third}-optional-lane.log
+    cat "$target"/{decade,second,third}-optional-lane.log
     for name in "${optional[@]}"; do grep -q "^$name " "$summary" || echo "$name did not finish: FAILED" >> "$summary"; done
 }
 
