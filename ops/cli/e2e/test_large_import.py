@@ -39,9 +39,15 @@ class LargeImport(CommandCase):
 
 class RateLimit(Case):
     def start_cluster(self):
-        cluster = Cluster(1, "limits.requests_per_second=20")
+        cluster = Cluster(1, "limits.requests_per_second=40")
         self.addCleanup(cluster.stop)
         return cluster
 
-    def test_a_large_import_waits_for_the_rate_limit(self):
-        self.assertIn("150 written", self.sh("holdfast import - --format dotenv", DOCUMENT))
+    def test_large_commands_wait_for_the_rate_limit(self):
+        # Each command has its own principal, so that it does not begin with a limit that is used up.
+        self.sh("""set -e; holdfast policy put bulk --allow '*:*:read,list,create,update,delete'
+            for name in a b c d; do holdfast token create $name --policy bulk --ttl 1h --out $name; done""")
+        self.assertIn("150 written", self.sh("holdfast --token-file a import - --format dotenv --prefix app", DOCUMENT))
+        self.assertEqual(len(self.json("holdfast --token-file b rm -r app --yes")["deleted"]), 150)
+        self.assertEqual(self.json("holdfast --token-file c secret undelete -r app")["undeleted"], 150)
+        self.assertEqual(len(self.json("holdfast --token-file d export --prefix app")), 150)

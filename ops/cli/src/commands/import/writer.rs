@@ -3,24 +3,15 @@
 //! Transactions would be faster, but their audit records differ: queries for `secret.put` would miss them, and a denial would name the
 //! wrong secret.
 
-use std::{
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
-    time::Duration,
-};
-
 use futures::{StreamExt, stream};
 use indicatif::ProgressBar;
-use proto_client::{Client, ClientError, v1};
+use proto_client::{Client, v1};
 
 use super::{Entry, Fate, Import};
 use crate::{commands::bulk, exit::Doing, settings::Session, value::Plain};
 
 /// Limits the concurrent writes of large values, which must all meet their deadline.
 const BYTES_IN_FLIGHT_MAX: usize = 16 << 20;
-/// An import of more secrets waits for rate limits.
-const SMALL_IMPORT_MAX: usize = 128;
-const RATE_LIMIT_PAUSE: Duration = Duration::from_millis(250);
-const RATE_LIMIT_PAUSES_MAX: usize = 240;
 
 /// How many of these values are written at a time.
 pub(super) fn concurrency<'a>(values: impl Iterator<Item = &'a Plain>) -> usize {
@@ -37,8 +28,8 @@ pub(super) async fn write(
     entries: Vec<Entry>,
 ) -> Vec<(String, Fate)> {
     let bar = session.out.progress(entries.len() as u64, "importing");
-    let awaits_rate_limit = AtomicBool::new(entries.len() > SMALL_IMPORT_MAX);
-    let writer = Writer { import, session, client, environment, bar, awaits_rate_limit };
+    bulk::begin(entries.len());
+    let writer = Writer { import, session, client, environment, bar };
     let in_flight = concurrency(entries.iter().map(|(_, plain)| plain));
     let fates: Vec<Fate> = stream::iter(0..entries.len()).map(|at| writer.put(&entries[at])).buffered(in_flight).collect().await;
     writer.bar.finish_and_clear();
@@ -51,44 +42,23 @@ struct Writer<'a> {
     client: &'a Client,
     environment: &'a str,
     bar: ProgressBar,
-    awaits_rate_limit: AtomicBool,
 }
 
 impl Writer<'_> {
     async fn put(&self, (path, plain): &Entry) -> Fate {
-        let send = || async move {
-            let request = v1::PutRequest {
-                environment: self.environment.to_owned(),
-                path: path.clone(),
-                value: Some(v1::Value::from(plain)),
-                expect: self.import.expect(),
-                metadata: None,
-            };
-            self.client.secrets().put(request).await
+        let request = v1::PutRequest {
+            environment: self.environment.to_owned(),
+            path: path.clone(),
+            value: Some(v1::Value::from(plain)),
+            expect: self.import.expect(),
+            metadata: None,
         };
-        let answer = self.within_rate_limit(send).await.doing(|| format!("write {path}"));
+        let answer = bulk::call(request, |request| async move { self.client.secrets().put(request).await }).await;
+        let answer = answer.doing(|| format!("write {path}"));
         self.bar.inc(1);
         if let Some(warning) = answer.as_ref().ok().and_then(|answer| answer.warning_text(path)) {
             self.bar.suspend(|| self.session.out.warn(&warning));
         }
         self.import.fate(answer)
-    }
-
-    /// Repeats a call that exceeded the rate limit. Once a call has waited in vain, no other one waits.
-    async fn within_rate_limit<T, F>(&self, send: impl Fn() -> F) -> Result<T, ClientError>
-    where
-        F: Future<Output = Result<T, ClientError>>,
-    {
-        for _ in 0..RATE_LIMIT_PAUSES_MAX {
-            let answer = send().await;
-            let is_limited =
-                matches!(&answer, Err(error) if error.case.as_deref() == Some("throttled") && !error.outcome_unknown);
-            if !is_limited || !self.awaits_rate_limit.load(Relaxed) {
-                return answer;
-            }
-            tokio::time::sleep(RATE_LIMIT_PAUSE).await;
-        }
-        self.awaits_rate_limit.store(false, Relaxed);
-        send().await
     }
 }

@@ -11,7 +11,7 @@ use super::{partial, versions::Chosen};
 use crate::{
     commands::{
         all_below,
-        bulk::CALLS_IN_FLIGHT,
+        bulk::{self, CALLS_IN_FLIGHT},
         change::{Proposal, item},
         confirm, expectation, folder, located, secrets,
     },
@@ -68,6 +68,7 @@ async fn targets(session: &Session, client: &Client, chosen: &Chosen, deleted: b
         }
         targets.extend(found.into_iter().map(|secret| (secret.path, secret.newest_version)));
     }
+    bulk::begin(targets.len());
     let targets = targets.into_iter().map(|(path, version)| Target { path, version }).collect();
     Ok((environment.unwrap_or_default(), targets))
 }
@@ -112,8 +113,9 @@ pub(super) async fn delete(
         let items = together.iter().map(deletion).collect();
         let request = v1::TransactRequest { environment: environment.clone(), items };
         let done = at * TOGETHER_MAX;
-        let answer =
-            client.secrets().transact(request).await.doing(|| format!("delete them ({done} of {} were deleted)", targets.len()));
+        let answer = bulk::call(request, |request| async move { client.secrets().transact(request).await })
+            .await
+            .doing(|| format!("delete them ({done} of {} were deleted)", targets.len()));
         match answer {
             Ok(answer) => {
                 answer.warnings.iter().for_each(|warning| session.out.warn(warning));
@@ -161,7 +163,11 @@ pub(super) async fn undelete(session: &Session, client: &Client, chosen: &Chosen
     let calls = targets.iter().map(|target| {
         let (environment, path) = (environment.clone(), target.path.clone());
         let request = v1::VersionsRequest { environment, path: path.clone(), ..Default::default() };
-        async move { client.secrets().undelete(request).await.doing(|| format!("undelete {path}")) }
+        async move {
+            bulk::call(request, |request| async move { client.secrets().undelete(request).await })
+                .await
+                .doing(|| format!("undelete {path}"))
+        }
     });
     // Futures are made first: a closure over borrowed targets would have to hold for every lifetime.
     let calls: Vec<_> = calls.collect();
