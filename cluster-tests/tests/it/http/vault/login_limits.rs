@@ -117,6 +117,12 @@ async fn the_limits_of_an_auth_mount_and_of_a_role_apply_to_every_kind_of_login(
     assert!(warnings(&renewed).contains("not in the requested 1h"), "{renewed}");
     assert_eq!(stored(&root, &auth).await.expires_at_ms, before);
 
+    for (max, is_too_long) in [("769h", true), ("768h", false)] {
+        assert_eq!(warnings(&root.post("sys/auth/approle/tune", json!({ "max_lease_ttl": max })).await), "");
+        let read = root.gets("GET", "sys/auth/approle/tune", Value::Null, &[]).await;
+        assert_eq!(warnings(&read).contains("longer than 32 days"), is_too_long, "{read}");
+    }
+
     root.post("sys/auth/token/tune", json!({ "default_lease_ttl": "10m", "max_lease_ttl": "1h" })).await;
     for (body, expected) in [(json!({}), [600, 3600]), (json!({ "ttl": "8h", "explicit_max_ttl": "9h" }), [3600, 3600])] {
         let made = root.post("auth/token/create", merged(json!({ "policies": "app" }), &body)).await;

@@ -131,6 +131,9 @@ async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal>
     }
     vault.recognize(call).await?;
     let seconds = |name: &str| about.get(name).and_then(|text| text.parse().ok()).unwrap_or(LEASE_SECONDS);
+    if path != "token" && seconds("max_lease_ttl") > LEASE_SECONDS {
+        call.warn("max_lease_ttl is longer than 32 days, which is the longest that a login lasts");
+    }
     let mut tuning = json!({
         "default_lease_ttl": seconds("default_lease_ttl"),
         "max_lease_ttl": seconds("max_lease_ttl"),

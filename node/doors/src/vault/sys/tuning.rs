@@ -86,7 +86,7 @@ fn tune_auth(call: &Call, about: &mut Entry) -> Result<(), Refusal> {
         Some(_) => return Err(Refusal::bad("invalid token_type. Use default-service, default-batch, service or batch")),
     };
     put(about, AuthMount::TOKEN_TYPE, token_type);
-    // A longer `max_lease_ttl` needs no warning, which would turn 204 into 200: no login exceeds it.
+    // hvac expects 204 for a longer `max_lease_ttl`, so that is warned of when the tuning is read, and when a role asks for more.
     if !is_token_store && call.asks_for("default_lease_ttl") && number(about, "default_lease_ttl") > LEASE_SECONDS {
         call.warn("default_lease_ttl is longer than 32 days, which is the longest that a login lasts");
     }
