@@ -134,6 +134,11 @@ impl Call {
         self.asker.introduction()
     }
 
+    /// The time after the request was handled, given that of the newest applied record. A renewal counts from then, not from its arrival.
+    pub(super) fn handled_at(&self, applied: Stamp) -> Stamp {
+        applied.max(self.now)
+    }
+
     /// Whether the client asks for a description of the path (`?help=1`), not for what is there.
     pub(super) fn asks_for_help(&self) -> bool {
         self.verb == Verb::Read && self.query.get("help").is_some_and(|word| flag(word) == Some(true))
@@ -357,6 +362,13 @@ mod tests {
     use super::*;
     use axum::http::HeaderValue;
     use serde_json::json;
+
+    #[tokio::test]
+    async fn a_request_is_handled_at_the_newest_record_but_not_before_it_arrived() {
+        let call = Call::writing(json!({})).await;
+        let later = call.now.plus_ms(5_000);
+        assert_eq!([call.handled_at(Stamp(0)), call.handled_at(later)], [call.now, later]);
+    }
 
     #[tokio::test]
     async fn a_text_in_place_of_an_object_is_refused_and_not_taken_for_none() {

@@ -248,7 +248,7 @@ async fn renew(vault: &Vault, call: &Call, operation: &str) -> Result<Answer, Re
              once it is written again",
         );
     }
-    let renewed_at = vault.door.view().state.stamp().max(call.now);
+    let renewed_at = call.handled_at(vault.door.view().state.stamp());
     let mut answer = granted(vault, &text, &renewed, metadata(vault, &renewed), renewed_at);
     // No token ends earlier by a renewal: those that it has made would outlive it. Whoever asks for less time is told that time, which he has
     // in any case. In Vault a token with a period gets all of that.

@@ -132,7 +132,7 @@ async fn renew(vault: &Vault, call: &Call, environment: String, lease: String) -
         return Err(Refusal::bad("lease not found").recorded());
     }
     let renewed = renewed.map_err(missing_is("lease not found"))?.into_inner();
-    let renewed_at = vault.door.view().state.stamp().max(call.now);
+    let renewed_at = call.handled_at(vault.door.view().state.stamp());
     let lease_seconds = renewed.expires_at_ms.saturating_sub(renewed_at.as_ms()).div_ceil(1000);
     Ok(Envelope { lease_id: format!("{CREDENTIALS}{}", renewed.name), lease_seconds, ..Envelope::default() }.into())
 }
