@@ -51,10 +51,10 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// What may be told to somebody who does not read what stands there.
+    /// What a caller without read permission on the target may know.
     #[must_use]
     pub(crate) fn of_the_whole(&self) -> Difference {
-        Difference { kind: self.kind, from_bytes: self.from_bytes, ..Difference::default() }
+        Difference { kind: self.kind.masked(), from_bytes: self.from_bytes, ..Difference::default() }
     }
 }
 
@@ -71,6 +71,12 @@ pub enum DifferenceKind {
 }
 
 impl DifferenceKind {
+    /// For a caller who may not read the current value. `Same` would confirm a guess of it.
+    #[must_use]
+    pub fn masked(self) -> DifferenceKind {
+        if self == DifferenceKind::Same { DifferenceKind::Changed } else { self }
+    }
+
     /// The word people read.
     #[must_use]
     pub fn word(self) -> &'static str {

@@ -9,7 +9,8 @@ use crate::policy::{Asking, Capability};
 use crate::state::State;
 
 impl Desk<'_> {
-    /// The items as the caller may know them: whoever does not read what stands there learns whether it differs, not in what.
+    /// The items as the caller may know them: without read permission on a target, only whether it exists. An equal value is then
+    /// written again, because skipping it would show in the versions and in the approvals needed.
     pub(super) fn as_told(&self, to: &EnvironmentName, items: Vec<PromotionItem>) -> Vec<PromotionItem> {
         let told = |item: PromotionItem| {
             let may_read = self.state.authorize(&self.asking(), Capability::Read, Some(to), item.to.as_str()).is_ok();

@@ -323,7 +323,7 @@ fn a_refused_a_violating_and_a_malformed_request_each_use_up_a_limited_token() {
 fn a_promotion_applied_twice_under_one_id_answers_alike_items_that_were_the_same_included() {
     const MIXED: &[(&str, DifferenceKind)] = &[("app/db", DifferenceKind::Same), ("app/key", DifferenceKind::New)];
     let (world, _) = planned();
-    let world = world.when("ana", plan(MIXED)).then_is_done();
+    let world = world.and(granted_in(HOME, "ana", "read", "app/*")).when("ana", plan(MIXED)).then_is_done();
     let id = newest_plan(&world);
     let asked = world.when("bob", approve(id)).when_under((1, 1), "ana", apply(id)).then_versions([0, 1]);
     let digest = asked.world.state.digest();

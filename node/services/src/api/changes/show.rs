@@ -110,11 +110,7 @@ fn item(
         request.requested_by == asking.token.principal || may(Capability::Approve) || may(Capability::Read)
     });
     let difference = item.difference.clone().filter(|_| is_told).unwrap_or_default();
-    let kind = item.difference.as_ref().map(|difference| match difference.kind {
-        // It would confirm the current value to a caller who knows the proposed one.
-        DifferenceKind::Same if !is_told => DifferenceKind::Changed,
-        kind => kind,
-    });
+    let kind = item.difference.as_ref().map(|difference| if is_told { difference.kind } else { difference.kind.masked() });
     let reviewed_version = item.reviewed.map_or(0, |reviewed| reviewed.newest);
     let replaces_value = item.difference.is_some() && reviewed_version > 0;
     v1::ChangeItem {

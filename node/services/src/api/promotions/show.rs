@@ -44,8 +44,11 @@ fn item(
     new_version: u64,
 ) -> v1::PromotionDifference {
     let is_told = asking.is_some_and(|asking| state.may_see_difference(asking, plan, item));
-    let difference =
-        if is_told { item.difference.clone() } else { Difference { kind: item.difference.kind, ..Difference::default() } };
+    let difference = if is_told {
+        item.difference.clone()
+    } else {
+        Difference { kind: item.difference.kind.masked(), ..Difference::default() }
+    };
     v1::PromotionDifference {
         from: item.from.to_string(),
         from_version: item.from_version,

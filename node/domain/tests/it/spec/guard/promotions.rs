@@ -376,7 +376,7 @@ fn found(kind: DifferenceKind) -> Request {
 }
 
 #[test]
-fn whoever_does_not_read_the_target_learns_that_it_differs_and_not_in_what_and_it_is_a_read() {
+fn whoever_does_not_read_the_target_learns_nothing_of_its_value_and_it_is_a_read() {
     let told = |world: &World| world.state.guard().promotions.plans().next_back().unwrap().items[0].difference.clone();
     let asked = world().when("ana", found(DifferenceKind::Changed));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
@@ -459,10 +459,21 @@ fn a_plan_counts_for_a_day() {
 #[test]
 fn what_is_the_same_already_is_left_alone() {
     let items = vec![("app/db", "app/db", DifferenceKind::Same), ("app/key", "app/new", DifferenceKind::New)];
-    let world = world().when("ana", plan_kinds(items)).then_is_done();
+    let world = world().and(granted_in("production", "ana", "read", "app/*")).when("ana", plan_kinds(items)).then_is_done();
     let id = world.state.guard().promotions.plans().next().unwrap().id;
     let asked = world.when("bob", approve(id)).when("ana", apply(id)).then_versions([0, 1]);
     assert_eq!(asked.world.secret("app/db").newest, 1);
+}
+
+#[test]
+fn a_correct_guess_of_an_unreadable_target_looks_like_a_wrong_one() {
+    for kind in [DifferenceKind::Same, DifferenceKind::Changed] {
+        let world = world().when("ana", found(kind)).then_is_done();
+        let plan = world.state.guard().promotions.plans().next().unwrap();
+        assert_eq!(plan.items[0].difference.kind, DifferenceKind::Changed);
+        let id = plan.id;
+        world.when("bob", approve(id)).when("ana", apply(id)).then_versions([2]);
+    }
 }
 
 #[test]
