@@ -116,6 +116,9 @@ class Recounts(Case):
             self.assertNotIn("not linked", self.sh(f"{verifier} --keys keys --report report 2>&1"))
         self.sh("rm report/report.consistency-proof && sed '1,/^$/d' report/report.tlog-proof > sealed")
         self.both_say("not linked", (0, 0))
+        last = self.read("report/checkpoint.txt").splitlines()[1]
+        self.sh(f"holdfast audit export --to-seq {last} --out short.hfj")
+        self.fails(0, "not linked", f"{VERIFIERS[1]} --keys keys --report report --bundle short.hfj")
         for ends in ("--from report/checkpoint.txt", "--from earlier --checkpoint sealed"):
             self.sh(f"holdfast audit prove {ends} --out link && mv link report/report.consistency-proof")
             self.both_say("is not shown to continue the log")
@@ -123,10 +126,11 @@ class Recounts(Case):
     def test_a_report_of_an_earlier_release_verifies_and_its_columns_have_kept_their_places(self):
         self.sh(f"tar xf {REPOSITORY}/cluster-tests/evidence/report-0.3.0.tar.gz")
         for verifier in VERIFIERS:
-            self.sh(f"{verifier} --keys earlier/keys --report earlier/report")
+            verify = f"{verifier} --keys earlier/keys --report earlier/report 2>&1"
+            self.assertIn("not linked", self.sh(verify))
+            self.assertNotIn("not linked", self.sh(f"{verify} --bundle earlier/all.hfj"))
         said = self.sh("holdfast audit verify --keys earlier/keys --report earlier/report --bundle earlier/all.hfj")
         self.assertIn("counts and verdicts were recomputed", said)
-        self.sh(f"{VERIFIERS[1]} --keys earlier/keys --report earlier/report --bundle earlier/all.hfj")
         self.report()
         for table in (self.home / "earlier/report").glob("*.csv"):
             titles = table.read_text().splitlines()[0]

@@ -681,7 +681,7 @@ class History:
     def __init__(self) -> None:
         self.roots: dict[Prefix, tuple[bytes, Path]] = {}
         self.extensions: set[tuple[Prefix, Prefix]] = set()
-        self.unlinked: list[Prefix] = []  # the checkpoints of report.tlog-proof in folders without LINK
+        self.unlinked: dict[Prefix, Checkpoint] = {}  # the checkpoints of report.tlog-proof in folders without LINK
 
     def add(self, path: Path) -> Prefix:
         """Adds a checkpoint or proof, and returns its longest prefix."""
@@ -704,8 +704,17 @@ class History:
         if (folder / LINK).exists():
             self.add(folder / LINK)
         else:
-            self.unlinked.append(seal)
+            self.unlinked[seal] = checkpoints_in(folder / "report.tlog-proof")[0]
         return self.add(folder / "checkpoint.txt")
+
+    def unlinked_in(self, bundle: Path) -> list[Prefix]:
+        """Those of `unlinked` that an export covers. It must match them."""
+        covered: list[Prefix] = []
+        for end, checkpoint in self.unlinked.items():
+            if sum(checkpoint.first <= seq <= checkpoint.last for seq, _ in leaves_in(bundle)) == checkpoint.size:
+                verify_bundle(bundle, checkpoint)
+                covered.append(end)
+        return covered
 
     def add_export(self, ends: list[Prefix]) -> None:
         """One export matches all these."""
@@ -763,7 +772,7 @@ def main() -> int:
         for path in given.bundle:
             for checkpoint in kept or [checkpoints_in(folder / "checkpoint.txt")[0] for folder in given.report]:
                 print(f"{path}: valid: {verify_bundle(path, checkpoint)}")
-            history.add_export(list(ends.values()))
+            history.add_export([*ends.values(), *history.unlinked_in(path)])
         for path in given.proof:
             proven, ends[path] = verify_proof(path, keys, kept), history.add(path)
             print(f"{path}: valid: {json.dumps(proven)}")
