@@ -98,7 +98,7 @@ class Case(unittest.TestCase):
         cluster.settled(saved=1)
         return cluster
 
-    def restore(self, lost: Cluster, *flags: str, location: str | Path | None = None) -> Cluster:
+    def restore(self, lost: Cluster, *flags: str, location: str | Path | None = None, fault: str = "") -> Cluster:
         """One running node with the seal and the settings of `lost`. A refusal is a RuntimeError."""
         node = next(FIRST_IDS)
         new = self._create(1, *lost.settings, first=node, flags=["--around", str(lost.seal)])
@@ -106,6 +106,8 @@ class Case(unittest.TestCase):
         new.report = json.loads(
             new.run("restore", "--json", "--from", location or self.location, *files, *flags, program="holdfastd")
         )
+        if fault:
+            new.node_variables[node] = {"HOLDFAST_FAULT": fault}
         new.start()
         return new
 

@@ -145,6 +145,9 @@ impl Stores {
             filling.take(&self.database(&Home::Environment(environment.clone()))?, key, value)
         })?;
         filling.finish()?;
+        while fault::is_set("stores: the fill never ends") {
+            std::thread::park();
+        }
         self.make_durable()?;
         *self.staged.write() = None;
         Ok(())
