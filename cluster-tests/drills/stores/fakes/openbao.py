@@ -13,7 +13,7 @@ program = OpenBao.program
 
 
 @contextmanager
-def openbao(port: int = 0) -> Generator[str]:
+def openbao() -> Generator[str]:
     """Yields its URL."""
-    with OpenBao(port, token=ROOT_TOKEN) as server:
+    with OpenBao(token=ROOT_TOKEN) as server:
         yield server.url

@@ -1,12 +1,11 @@
 """The manual's first example, with the real OpenBao and no proxy."""
 
 import json
-import socket
 
-from fakes.openbao import ROOT_TOKEN, openbao
+from fakes.openbao import ROOT_TOKEN
 from fakes.vault import VaultProxy
 from fixture import StoreCase, shared_openbao
-from harness import Cluster, until
+from harness import until
 
 COMMANDS = """
 holdfast store put bao -e production --kind vault --endpoint http://127.0.0.1:8200 --credential stores/bao
@@ -17,12 +16,9 @@ holdfast route put apps -e production --prefix app/ --to bao
 class Example(StoreCase):
     environment = "production"
 
-    def start_openbao(self):
-        return shared_openbao()
-
     def test_two_commands_put_a_secret_into_openbao_with_the_same_fields(self):
         self.require_openbao()
-        url = self.start_openbao()
+        url = shared_openbao()
         bao, fields = VaultProxy(url, ROOT_TOKEN), {"username": "app", "password": 'pä ss"word', "port": 5432}
         self.api.put("stores/bao", {"token": ROOT_TOKEN})
         self.api.put("app/db", fields)
@@ -33,19 +29,3 @@ class Example(StoreCase):
         self.check("apps")
         self.assertEqual(bao.names(), ["app/db"])
         self.assertEqual(len(self.audit("--actor store/bao --operation secret.read --subject app/db")), 1)
-
-
-class ExampleOnItsOwnPort(Example):
-    """Not for CI, because it needs a fixed port."""
-
-    def start_cluster(self):
-        cluster = Cluster(1)
-        self.addCleanup(cluster.kill, 1)
-        return cluster
-
-    def start_openbao(self):
-        try:
-            socket.create_server(("127.0.0.1", 8200)).close()
-        except OSError:
-            self.require(False, "the example on port 8200, which is in use")
-        return self.stack.enter_context(openbao(8200))
