@@ -96,7 +96,8 @@ class Stores(CommandCase):
         self.fails(4, "may not", "holdfast store check bao", HOLDFAST_TOKEN=self.token("$APP:*:read"))
         put = f"holdfast store put other --kind vault --endpoint {vault.url}"
         self.fails(2, "--mount is empty", f"{put} --credential stores/bao --mount ''")
-        self.fails(3, "--credential is the path of a secret", f"{put} --credential stores/absent")
+        for credential in ("stores/absent", "s.pasted"):
+            self.fails(3, "--credential is the path of a secret", f"{put} --credential {credential}")
 
     def test_a_route_pushes_its_folder_unless_it_is_paused(self):
         vault = self.add_store("bao")

@@ -185,7 +185,9 @@ impl Put {
         let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
         let store = client.stores().put(request).await.doing(|| format!("write store {name}"));
-        let store = store.map_err(|failure| failure.next_for(&Cause::Missing("secret".to_owned()), NO_CREDENTIAL))?;
+        // The server names another kind than `secret` if the path may be a pasted credential.
+        let is_missing = |failure: &Failure| matches!(failure.cause(), Cause::Missing(_));
+        let store = store.map_err(|failure| if is_missing(&failure) { failure.next(NO_CREDENTIAL) } else { failure })?;
         let next = format!("`holdfast store check {name} -e {}` tests the login", store.environment);
         session.out.done(&document(&store), &format!("wrote store {name} at {}; {next}", store.address))
     }
