@@ -90,7 +90,7 @@ phase_drills() {
     cluster-tests/drills/import-vault.sh
     logged cluster-tests/drills/break-glass.sh
     python3 -B cluster-tests/drills/region_loss.py
-    logged python3 -B -m unittest discover -s cluster-tests/recovery -k RandomHistory -k test_owner -k FailingUploads
+    logged python3 -B -m unittest discover -s cluster-tests/recovery -k RandomHistory -k test_owner -k FailingUploads -k BackgroundFill
     cluster-tests/drills/chaos-smoke.sh 20s regions
     logged cluster-tests/journeys/run.sh -k 'killed_again or one_address'
 }
