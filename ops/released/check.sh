@@ -2,14 +2,15 @@
 # Starts the programs of this build on data that an earlier release stored, and asks for everything that the release had answered.
 # A difference is a broken promise: an upgrade would lose or change something. Ends with 1 when there is one.
 #
-#   ops/released/check.sh               every release that has a file here
-#   ops/released/check.sh 2779ac7       one of them
+#   ops/released/check.sh               every release that has a file here; of 3dd53686 (0.4.0), only the areas that it added
+#   ops/released/check.sh 2779ac7       one of them, with all its areas
 #
 # HOLDFAST_BIN: folder of holdfastd and holdfast, a debug build (default: target/debug).
 # HOLDFAST_OLD: a `holdfast` program of the release; it asks today's servers the same questions, as a client that was not upgraded does.
 #
 # What is asked stands in areas/, beside what make.sh has a release store. The clusters listen on 127.0.0.1, on the ports that the files name:
-# 25601 to 25703 for 2779ac7, 26201 to 26303 for b73c0dc3, and 26001 to 26104 where make.sh was told no others. No connection in them leads to another machine.
+# 25601 to 25703 for 2779ac7, 26201 to 26303 for b73c0dc3, 26681 to 26784 for 3dd53686, and 26001 to 26104 where make.sh was told no others.
+# No connection in them leads to another machine.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."
@@ -18,6 +19,7 @@ bin=$(cd "${HOLDFAST_BIN:-${CARGO_TARGET_DIR:-target}/debug}" && pwd)
 old=${HOLDFAST_OLD:+$(realpath "$HOLDFAST_OLD")}
 . "$here/cluster.sh"
 home='' kept=0 broken=0
+declare -A only_areas=()
 trap 'end_nodes; rm -rf "$home"' EXIT
 
 # promise WHAT COMMAND…: the command has to succeed; its last words are shown when it does not.
@@ -75,7 +77,7 @@ PY
 # Everything that a client of the release relies on, asked by the program $1.
 ask() {
     program=$1 by=$2
-    for area in $(cat areas 2> /dev/null || echo basics); do "ask_$area"; done
+    for area in ${only_areas[$release]:-$(cat areas 2> /dev/null || echo basics)}; do "ask_$area"; done
     promise "the journal goes on from its head" holdfast audit verify --all-nodes --expect-head "$(cat expected/head)"
 }
 new_version() { printf new | holdfast secret put app/db/password - -e staging; }
@@ -90,9 +92,7 @@ check() {
     "$bin/holdfastd" kit --out kit --renew > /dev/null
     # Tokens and values end by the servers' clocks: a debug build takes the time at which the data was stored.
     stored=$(stat -c %Y expected/head)
-    # With the default timeouts, nodes that get little processor time lose their leader.
-    local timeouts=(HOLDFAST_REPLICATION_{HEARTBEAT_MS=200,ELECTION_MIN_MS=1500,ELECTION_MAX_MS=2500})
-    if start_nodes "${timeouts[@]}" HOLDFAST_CLOCK_OFFSET_MS=$(((stored - $(date +%s)) * 1000)); then
+    if start_nodes HOLDFAST_CLOCK_OFFSET_MS=$(((stored - $(date +%s)) * 1000)); then
         ask "$bin/holdfast" ''
         [ -z "$old" ] || ask "$old" ', asked by the old program'
         by=''
@@ -108,6 +108,8 @@ check() {
 }
 
 if [ $# = 0 ]; then
+    # For the time budget of CI. The data of 0.3.0 has the other areas.
+    only_areas[3dd53686]='standby witness integrations exposures changes grants'
     for file in "$here"/*.tar.gz; do set -- "$@" "$(basename "$file" .tar.gz)"; done
 fi
 for release in "$@"; do check "$release"; done

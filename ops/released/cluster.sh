@@ -25,8 +25,10 @@ start_nodes() {
         eventually grep -qs '^ready$' witness.log || return
         set -- "$@" HOLDFAST_CHECKPOINTS_EVERY_MS=3600000 "HOLDFAST_CHECKPOINTS_WITNESSES=$PWD/kept/witness/policy"
     fi
+    # With the default timeouts, nodes that get little processor time lose their leader.
+    local timeouts=(HOLDFAST_REPLICATION_{HEARTBEAT_MS=200,ELECTION_MIN_MS=1500,ELECTION_MAX_MS=2500})
     for node in kit/node?; do
-        env "$@" "$bin/holdfastd" server --config "$node/holdfast.toml" > "${node#kit/}.log" 2>&1 &
+        env "${timeouts[@]}" "$@" "$bin/holdfastd" server --config "$node/holdfast.toml" > "${node#kit/}.log" 2>&1 &
         nodes+=($!)
     done
     eventually "$bin/holdfast" cluster status > status 2>&1

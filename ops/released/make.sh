@@ -13,7 +13,7 @@ bin=$(cd "$1" && pwd) release=$2 port=${3:-26000}
 program=$bin/holdfast
 . "$here/cluster.sh"
 home=$(mktemp -d)
-trap 'code=$?; end_nodes; [ "$code" = 0 ] || tail -n 5 "$home/log" >&2; rm -rf "$home"' EXIT
+trap 'code=$?; end_nodes; if [ "$code" = 0 ]; then rm -rf "$home"; else tail -n 5 "$home/log"; echo "make: the logs are in $home"; fi >&2' EXIT
 export HOLDFAST_CONFIG=$home/kit/client.toml XDG_STATE_HOME=$home/state
 
 # same NAME COMMAND…: keeps the answer, without what passes: numbers of the request, and fields that $passing names.
@@ -54,8 +54,10 @@ cp kit/client.toml voters.toml
 mv voters.toml kit/client.toml
 DAYS=36500 python3 "$here/../../cluster-tests/drills/compat/logins.py" kept/logins pipelines vault ci
 # Small files of log and journal: most of a large one would be empty.
+# Cheap password hashes keep the check short. The data of 0.3.0 has the default costs.
 for node in 1 2 3 4; do
     sed -i -e 's|^segment_bytes = .*|segment_bytes = 262144|' -e 's|^entries_kept = .*|entries_kept = 1|' -e '/^\[backup\]/a to = "../../set"' \
+        -e 's|^password_memory_kib = .*|password_memory_kib = 64|' \
         -e '/^client_key = /a client_ca = "../../kept/logins/clients.pem"' "kit/node$node/holdfast.toml"
 done
 # Records leave the nodes at once here. In the check they stay.

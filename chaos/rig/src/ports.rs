@@ -13,7 +13,7 @@ const COUNT: u16 = 20_000;
 /// So far from each other begin two processes with successive numbers; no factor of it is one of [`COUNT`].
 const APART: u64 = 1_013;
 /// The stored clusters of `ops/released` listen on fixed ports in this range.
-const RESERVED: std::ops::Range<u16> = 25_600..26_400;
+const RESERVED: std::ops::Range<u16> = 25_600..26_800;
 
 /// A port that was free just now. One process gets the same port again only after it has tried all others.
 ///
