@@ -57,7 +57,7 @@ say "Ana may not read the password, and requests access"
 refused 4 as ana get db/orders --field password
 refused 2 as ana break-glass request production-db --reason ' '
 refused 3 as ana break-glass request no-such-profile --reason 'INC-4711'
-as ana break-glass request production-db --reason 'INC-4711: <b>orders</b> are failing' --ttl 8s --wait > grant.txt &
+as ana break-glass request production-db --reason 'INC-4711: <b>orders</b> are failing' --ttl 30s --wait > grant.txt &
 waiting=$!
 in_inbox() { as ben approvals --mine -o json | field 'd["items"][0]["id"]'; }
 await "the request is in Ben's inbox" in_inbox
