@@ -4,15 +4,12 @@ import json
 
 from support import Case, Cluster, testkit, until
 
-# With the defaults, six nodes on a busy machine spend their time on heartbeats and elections.
-RAFT_TIMEOUTS = ["replication.heartbeat_ms=200", "replication.election_min_ms=1000", "replication.election_max_ms=1500"]
-
 
 class RegionLoss(Case):
     def setUp(self):
         super().setUp()
         self.postgres = self.enterContext(testkit.Postgres())
-        self.holdfast = Cluster(3, *RAFT_TIMEOUTS, home=self.home)
+        self.holdfast = Cluster(3, *testkit.RAFT_TIMEOUTS, home=self.home)
         self.regions = regions = testkit.Regions(self.holdfast)
         self.hold = self.home / "hold"
         self.hold.mkdir()

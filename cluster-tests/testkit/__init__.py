@@ -3,7 +3,7 @@
 Python imports this package, shell scripts source kit.sh, and the browser tests run `python3 -m testkit`.
 """
 
-from .cluster import Cluster, node_flags
+from .cluster import RAFT_TIMEOUTS, Cluster, node_flags
 from .company import Company, Person
 from .fake_clock import FakeClock
 from .guide import Guide
@@ -19,6 +19,7 @@ from .witness import FakeWitness, LiteWitness
 __all__ = [
     "BIN",
     "IS_DRILL",
+    "RAFT_TIMEOUTS",
     "REPOSITORY",
     "TIED",
     "TOOLS",

@@ -17,6 +17,8 @@ from .fake_clock import FakeClock
 from .processes import BIN, TIED, free_ports, until
 
 TRUST_STORE = str(Path(__file__).with_name("trust-store.crt"))
+# With the defaults, nodes on a busy machine spend their time on elections, and a switch to the standbys is refused.
+RAFT_TIMEOUTS = ("replication.heartbeat_ms=200", "replication.election_min_ms=1000", "replication.election_max_ms=1500")
 
 
 def node_flags(ids: Iterable[int]) -> list[str]:
