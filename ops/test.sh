@@ -91,7 +91,7 @@ phase_drills() {
     logged cluster-tests/drills/break-glass.sh
     python3 -B cluster-tests/drills/region_loss.py
     logged python3 -B -m unittest discover -s cluster-tests/recovery -k RandomHistory -k test_owner -k FailingUploads -k BackgroundFill
-    cluster-tests/drills/chaos-smoke.sh 20s regions
+    cluster-tests/drills/chaos-smoke.sh 90s regions
     ops/released/check.sh 3dd53686
     logged cluster-tests/journeys/run.sh -k 'killed_again or one_address'
 }
