@@ -78,10 +78,15 @@ start_cluster() {
     testkit wait "$home" "${!urls[@]}"
 }
 
-# Runs `holdfastd dev` in $home/dev. `address` is the first node's URL.
+# With the default cost, hashing a password can take longer than a request may on a busy machine.
+cheap_hashes=login.password_memory_kib=64
+
+# start_dev [SETTING...]: runs `holdfastd dev` in $home/dev. `address` is the first node's URL.
+# shellcheck disable=SC2120 # the settings are optional
 start_dev() {
     local port
     port=$(testkit ports 104)
+    [ $# = 0 ] || "$bin/holdfastd" kit --out "$home/dev" --port "$port" "${@/#/--set=}" > /dev/null
     start_server '^ready$' "$bin/holdfastd" dev --data "$home/dev" --port "$port"
     address=https://127.0.0.1:$((port + 1))
 }
