@@ -25,8 +25,8 @@ phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}" "${third_lane[@
 # The optional phases do not fit the time budget, or download several hundred MB. After `stress`, they run in three lanes, beside `decade`.
 # `rustdoc` comes last, because it locks the build directory that the first three of the first lane need.
 first_optional_lane=(mysql kubernetes cloud drills browser chart witness)
-second_optional_lane=(stores buckets terraform pipelines grpc)
-third_optional_lane=(manual policies fuzz rustdoc)
+second_optional_lane=(stores buckets terraform pipelines grpc policies)
+third_optional_lane=(manual fuzz rustdoc)
 optional=(stress decade "${first_optional_lane[@]}" "${second_optional_lane[@]}" "${third_optional_lane[@]}")
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
