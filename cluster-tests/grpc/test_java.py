@@ -17,4 +17,5 @@ class Java(unittest.TestCase):
         home = Path(self.enterContext(tempfile.TemporaryDirectory()))
         subprocess.run([PROTO / "java-contract.sh", home], check=True)
         subprocess.run(["protoc", f"-I{home}", f"--java_out={home}", *home.rglob("*.proto")], check=True)
-        subprocess.run(["javac", "-nowarn", "-cp", RUNTIME, *home.rglob("*.java")], check=True)
+        # In one short run, the optimizing JIT compiler costs more than it saves.
+        subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-nowarn", "-cp", RUNTIME, *home.rglob("*.java")], check=True)

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Mapping
 from pathlib import Path
 
-from .cluster import TRUST_STORE
+from .cluster import RAFT_TIMEOUTS, TRUST_STORE
 from .company.people import PASSWORD
 from .processes import BIN, TIED, free_ports
 from .terminal import Terminal
@@ -61,9 +61,8 @@ class Machine:
             "server",
             f"--config={self.settings}/holdfast.toml",
             "--set=login.password_memory_kib=8192",
+            *(f"--set={setting}" for setting in RAFT_TIMEOUTS),
         ]
-        # A busy machine must not look like a lost leader.
-        command += [f"--set=replication.{one}" for one in ("heartbeat_ms=200", "election_min_ms=800", "election_max_ms=1400")]
         variables = self.variables | {"SSL_CERT_FILE": TRUST_STORE, "SSL_CERT_DIR": ""}
         with open(self._requests) as requests, (self.home / "node.log").open("ab") as log:
             while caller := requests.readline().strip():
