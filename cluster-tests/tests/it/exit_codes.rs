@@ -38,8 +38,8 @@ async fn each_class_of_refusal_has_its_exit_code() {
     desk.cluster.set("limits.requests_per_second=1");
     desk.cluster.set("limits.burst=1");
     desk.cluster.start_all();
-    let mut codes = (0..200).map(|_| desk.exits(&["env", "list"]).0);
-    assert_eq!(codes.find(|code| ![Some(0), Some(7)].contains(code)), Some(Some(10)), "rate limited");
+    let mut codes = (0..200).map(|_| desk.exits(&["env", "list", "--timeout", "500ms"]).0);
+    assert_eq!(codes.find(|code| ![Some(0), Some(7)].contains(code)), Some(Some(10)), "the rate limit outlasts the timeout");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -150,6 +150,7 @@ class Detection(Case):
         self.assertEqual([(one["action"], one["principal"]) for one in self.measures()], [("rate-limit", f"{self.app}-busy")])
         self.assertIn("9 reads within 1h", self.alerts("anomaly")[0]["text"])
         self.assertIn(429, self.statuses(3, busy, route * 3))
+        self.fails(10, "protective measure", "holdfast get $APP/hot && holdfast get $APP/hot", HOLDFAST_TOKEN=busy)
 
         def replayed(flags):
             return [

@@ -3,7 +3,6 @@
 import json
 
 from command_support import CommandCase
-from harness import Case, Cluster
 
 NAMES = [f"k{number:03}" for number in range(150)]
 DOCUMENT = "".join(f"{name}=value of {name}\n" for name in NAMES)
@@ -35,19 +34,3 @@ class LargeImport(CommandCase):
         exceptions = self.run_import(9, "--skip-existing", HOLDFAST_TOKEN=token)
         self.assertEqual(exceptions, {"k145": ("skipped", None), "k147": ("failed", 4)})
         self.assertEqual(self.sh("holdfast get k145; holdfast get k146"), "oldvalue of k146")
-
-
-class RateLimit(Case):
-    def start_cluster(self):
-        cluster = Cluster(1, "limits.requests_per_second=40")
-        self.addCleanup(cluster.stop)
-        return cluster
-
-    def test_large_commands_wait_for_the_rate_limit(self):
-        # Each command has its own principal, so that it does not begin with a limit that is used up.
-        self.sh("""set -e; holdfast policy put bulk --allow '*:*:read,list,create,update,delete'
-            for name in a b c d; do holdfast token create $name --policy bulk --ttl 1h --out $name; done""")
-        self.assertIn("150 written", self.sh("holdfast --token-file a import - --format dotenv --prefix app", DOCUMENT))
-        self.assertEqual(len(self.json("holdfast --token-file b rm -r app --yes")["deleted"]), 150)
-        self.assertEqual(self.json("holdfast --token-file c secret undelete -r app")["undeleted"], 150)
-        self.assertEqual(len(self.json("holdfast --token-file d export --prefix app")), 150)

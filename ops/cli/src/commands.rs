@@ -402,8 +402,7 @@ async fn list_below<T>(
     };
     let mut found = Vec::new();
     loop {
-        let page = bulk::call(request.clone(), |request| async move { client.secrets().list(request).await }).await;
-        let page = page.doing(|| format!("list the secrets of {environment}"))?;
+        let page = client.secrets().list(request.clone()).await.doing(|| format!("list the secrets of {environment}"))?;
         found.extend(page.entries.into_iter().filter_map(&select));
         if page.next_cursor.is_empty() {
             return Ok(found);

@@ -53,6 +53,8 @@ pub struct Client {
     timeout: Duration,
     /// How long an attempt may go on although `timeout` has passed; zero if it may not.
     attempt_timeout: Duration,
+    /// How long a call may wait for rate limits, in addition to `timeout`.
+    rate_limit_timeout: Duration,
     request_id: Option<Uuid>,
     /// The member that must handle every call.
     target: Option<u64>,
@@ -116,6 +118,7 @@ impl Client {
             credentials: Credentials::of(config.token.as_ref(), KnownTimelines::default())?,
             timeout: config.timeout,
             attempt_timeout: Duration::ZERO,
+            rate_limit_timeout: Duration::ZERO,
             request_id: None,
             target: None,
             on_warning: None,
@@ -142,6 +145,13 @@ impl Client {
     #[must_use]
     pub fn with_attempt_timeout(&self, timeout: Duration) -> Client {
         Client { attempt_timeout: timeout, ..self.clone() }
+    }
+
+    /// The same client, which retries a call for up to `timeout` while it exceeds a request rate limit. That time does not count toward the
+    /// call's own time limit. Limits on failed logins and protective measures are never retried.
+    #[must_use]
+    pub fn with_rate_limit_timeout(&self, timeout: Duration) -> Client {
+        Client { rate_limit_timeout: timeout, ..self.clone() }
     }
 
     /// The same client, whose calls all carry `id`: to ask once more for a write whose outcome is not known.
@@ -232,7 +242,8 @@ impl Client {
         call: &mut dyn Call,
     ) -> Result<(Uuid, String, Option<Timeline>), ClientError> {
         let request_id = self.request_id.unwrap_or_else(Uuid::now_v7);
-        let deadline = Instant::now() + self.timeout;
+        let began = Instant::now();
+        let mut deadline = began + self.timeout;
         let mut failed: Option<Failure> = None;
         let choice = self.choice.begin();
         for attempt in 0_u32.. {
@@ -264,6 +275,13 @@ impl Client {
                 () = contact.is_late(), if has_others && !contact.is_made() => contact.given_up(),
             };
             self.credentials.timelines.observe(status.metadata());
+            if let Some(wait) = retry::rate_limit_wait(&status, attempt + 1)
+                && began.elapsed() + wait < self.rate_limit_timeout
+            {
+                tokio::time::sleep(wait).await;
+                deadline = Instant::now() + self.timeout;
+                continue;
+            }
             if retry::may_help(&status) || status.code() == Code::DeadlineExceeded {
                 choice.failed(index);
             }

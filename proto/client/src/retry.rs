@@ -17,6 +17,7 @@ const LATER: (&str, &str) = (AGAIN.0, "later");
 const OUTCOME: (&str, &str) = ("holdfast-outcome", "unknown");
 /// A node says with this that it takes no calls, and another one does.
 const ELSEWHERE: &str = "holdfast-elsewhere";
+const RETRY_AFTER: &str = "retry-after-ms";
 const RETRY: Backoff = Backoff::from_millis(20, 500).with_jitter(|| Uuid::new_v4().as_bytes()[0]);
 
 /// Whether another node, or the same one later, may give the answer.
@@ -27,6 +28,15 @@ pub(crate) fn may_help(status: &Status) -> bool {
         Code::Internal | Code::Cancelled => status.source().is_some() || is_truncated(status),
         _ => says(status, AGAIN),
     }
+}
+
+/// The wait before attempt `attempt`, if the call exceeded a request rate limit. The backoff spreads out concurrent calls.
+///
+/// Protective measures and limits on failed logins have the same status, and a repeated login could lock its user out. Only the message,
+/// which is the same in every release, tells them apart.
+pub(crate) fn rate_limit_wait(status: &Status, attempt: u32) -> Option<Duration> {
+    let milliseconds = status.metadata().get(RETRY_AFTER)?.to_str().ok()?.parse().ok()?;
+    status.message().contains("the rate limit").then(|| Duration::from_millis(milliseconds) + wait(attempt))
 }
 
 /// Turns a load balancer's error page into the status that gRPC defines for it. tonic would decode the page as a message, and would

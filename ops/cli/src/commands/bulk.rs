@@ -1,14 +1,10 @@
-//! Reading many values, waiting for rate limits, and deciding which failures stop work on many secrets.
+//! Reading many values, and deciding which failures stop work on many secrets.
 
-use std::{
-    collections::BTreeSet,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
-    time::Duration,
-};
+use std::collections::BTreeSet;
 
 use futures::{StreamExt, stream};
 use proto_client::{
-    Client, ClientError,
+    Client,
     v1::{self, get_many_result},
 };
 use tonic::Code;
@@ -25,39 +21,9 @@ pub(super) const CALLS_IN_FLIGHT: usize = 64;
 /// Secrets read by one call, where their values are not too large for one answer.
 const READ_TOGETHER: usize = 50;
 const IN_FLIGHT: usize = 4;
-/// A command that covers more items waits for rate limits.
-const SMALL_COMMAND_MAX: usize = 128;
-const RATE_LIMIT_PAUSE: Duration = Duration::from_millis(250);
-const RATE_LIMIT_PAUSES_MAX: usize = 240;
-
-// These apply to the whole command: after a large step has used up the rate limit, its single calls must wait too.
-static IS_LARGE: AtomicBool = AtomicBool::new(false);
-static HAS_TIMED_OUT: AtomicBool = AtomicBool::new(false);
 
 /// For each requested version, in order: its value, or why it was refused.
 type Values = Vec<Result<Plain, Failure>>;
-
-/// Begins a step with this many items. If they are many, [`call`] waits for rate limits from now on.
-pub(super) fn begin(items: usize) {
-    IS_LARGE.fetch_or(items > SMALL_COMMAND_MAX, Relaxed);
-}
-
-/// Sends a request. A large command repeats it while it exceeds a rate limit. Once a call has waited in vain, no other one waits.
-pub(super) async fn call<R: Clone, T, F>(request: R, send: impl Fn(R) -> F) -> Result<T, ClientError>
-where
-    F: Future<Output = Result<T, ClientError>>,
-{
-    for _ in 0..RATE_LIMIT_PAUSES_MAX {
-        let answer = Box::pin(send(request.clone())).await;
-        let is_limited = matches!(&answer, Err(error) if error.case.as_deref() == Some("throttled") && !error.outcome_unknown);
-        if !is_limited || !IS_LARGE.load(Relaxed) || HAS_TIMED_OUT.load(Relaxed) {
-            return answer;
-        }
-        tokio::time::sleep(RATE_LIMIT_PAUSE).await;
-    }
-    HAS_TIMED_OUT.store(true, Relaxed);
-    Box::pin(send(request)).await
-}
 
 /// Whether the remaining items would fail in the same way.
 pub(super) fn is_fatal(failure: &Failure) -> bool {
@@ -97,7 +63,6 @@ pub(super) async fn read(
     environment: &str,
     items: &[v1::GetManyItem],
 ) -> Result<Values, Failure> {
-    begin(items.len());
     let bar = session.out.progress(items.len() as u64, "reading");
     let batches: Vec<_> = items.chunks(READ_TOGETHER).map(|items| read_batch(client, environment, items)).collect();
     let mut answers = stream::iter(batches).buffered(IN_FLIGHT);
@@ -125,7 +90,7 @@ async fn read_batch(client: &Client, environment: &str, items: &[v1::GetManyItem
     let mut results = Vec::with_capacity(items.len());
     while let Some(items) = waiting.pop() {
         let request = v1::GetManyRequest { environment: environment.to_owned(), items: items.to_vec() };
-        match call(request, |request| async move { client.secrets().get_many(request).await }).await {
+        match client.secrets().get_many(request).await {
             Err(error) if error.code == Code::ResourceExhausted && items.len() > 1 => {
                 let (first, rest) = items.split_at(items.len() / 2);
                 waiting.extend([rest, first]);

@@ -4,20 +4,18 @@ use futures::{StreamExt, TryStreamExt, stream};
 use proto_client::{Client, ClientError, v1};
 use tonic::Code;
 
-use super::bulk::{self, CALLS_IN_FLIGHT};
+use super::bulk::CALLS_IN_FLIGHT;
 use crate::exit::{Doing, Failure};
 
 /// Whether the caller has a capability on a path. An empty environment is the system scope. Asking needs no permission.
 pub(super) async fn may(client: &Client, environment: &str, path: &str, capability: &str) -> Result<bool, Failure> {
     let (environment, path, capability) = (environment.to_owned(), path.to_owned(), capability.to_owned());
-    let request = v1::TestPolicyRequest { capability, environment, path, ..Default::default() };
-    let answer = bulk::call(request, |request| async move { client.policies().test(request).await }).await;
+    let answer = client.policies().test(v1::TestPolicyRequest { capability, environment, path, ..Default::default() }).await;
     Ok(unless_refused(answer)?.is_some_and(|answer| answer.judgements.iter().any(|judgement| judgement.allowed)))
 }
 
 /// [`may`] for each path and capability, in order.
 pub(super) async fn may_each(client: &Client, environment: &str, questions: Vec<(&str, &str)>) -> Result<Vec<bool>, Failure> {
-    bulk::begin(questions.len());
     let answers = stream::iter(questions).map(|(path, capability)| may(client, environment, path, capability));
     answers.buffered(CALLS_IN_FLIGHT).try_collect().await
 }

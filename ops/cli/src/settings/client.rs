@@ -11,6 +11,8 @@ use crate::{exit::Failure, input};
 
 /// The time limit of work that grows with the stored data, once a node has accepted it.
 const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
+/// How long a call waits for rate limits, unless the user has set a timeout.
+const RATE_LIMIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Session {
     /// A client for the cluster.
@@ -47,6 +49,7 @@ impl Session {
         let cluster = config.ca_pem.clone().unwrap_or_else(|| self.login_name().into_bytes());
         let known = timelines::known(state_home().as_deref(), &cluster);
         let client = Client::connect(config).await?.with_timelines(known).with_warning_handler(move |warning| out.warn(warning));
+        let client = client.with_rate_limit_timeout(if self.has_own_timeout() { self.timeout } else { RATE_LIMIT_TIMEOUT });
         Ok(self.out.edits.iter().fold(client, |client, log| client.with_edit_observer(log.clone())))
     }
 

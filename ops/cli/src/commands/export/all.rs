@@ -113,7 +113,6 @@ impl Collection {
         if prefix.is_empty() && hidden > 0 {
             self.gaps.push(format!("{} of {name}: no list permission", secrets(hidden)));
         }
-        bulk::begin(self.secret_count() + listed.len());
         let histories = stream::iter(listed).map(|secret| without_values(client, &name, secret));
         let mut secrets: Vec<Secret> = histories.buffered(bulk::CALLS_IN_FLIGHT).try_collect().await?;
         let mut wanted = Vec::new();
@@ -148,16 +147,11 @@ impl Collection {
     }
 
     async fn add_policies_and_roles(&mut self, client: &Client) -> Result<(), Failure> {
-        let policies = bulk::call(v1::ListPoliciesRequest {}, |request| async move { client.policies().list(request).await })
-            .await
-            .doing(|| "list the policies".to_owned())?
-            .policies;
+        let policies =
+            client.policies().list(v1::ListPoliciesRequest {}).await.doing(|| "list the policies".to_owned())?.policies;
         let policies = policies.into_iter().map(|v1::Policy { name, rules, vault_text, .. }| Policy { name, rules, vault_text });
         self.archive.policies = policies.filter(|policy| policy.name != "root").collect();
-        let roles = bulk::call(v1::ListRolesRequest {}, |request| async move { client.roles().list(request).await })
-            .await
-            .doing(|| "list the roles".to_owned())?
-            .roles;
+        let roles = client.roles().list(v1::ListRolesRequest {}).await.doing(|| "list the roles".to_owned())?.roles;
         let role = |v1::Role { name, description, policies, .. }| Role { name, description, policies };
         self.archive.roles = roles.into_iter().map(role).collect();
         Ok(())
@@ -167,10 +161,7 @@ impl Collection {
 async fn without_values(client: &Client, environment: &str, secret: v1::SecretSummary) -> Result<Secret, Failure> {
     let path = secret.path.clone();
     let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.clone() };
-    let mut history = bulk::call(request, |request| async move { client.secrets().history(request).await })
-        .await
-        .doing(|| format!("read the history of {path}"))?
-        .versions;
+    let mut history = client.secrets().history(request).await.doing(|| format!("read the history of {path}"))?.versions;
     history.sort_by_key(|version| version.version);
     let at = |ms: u64| Timestamp::from_millisecond(ms.cast_signed()).unwrap_or(Timestamp::MAX);
     let versions = history.into_iter().map(|version| Version {

@@ -41,7 +41,6 @@ struct Report(Vec<(String, Result<Outcome, Failure>)>);
 
 pub(super) async fn run(session: &Session, options: &Import) -> Result<(), Failure> {
     let archive = Archive::parse(&input::text(&options.file)?)?;
-    bulk::begin(archive.environments.iter().map(|environment| environment.secrets.len()).sum());
     let importer = Importer { session, client: session.client().await?, options };
     let existing = environments(&importer.client).await?;
     let mut report = Report::default();
@@ -106,24 +105,19 @@ impl Importer<'_> {
         }
         if current.is_none() {
             let request = v1::CreateEnvironmentRequest { name: name.clone(), description: wanted.description.clone() };
-            let created = bulk::call(request, |request| async move { self.client.environments().create(request).await }).await;
-            if is_same(&created.doing(|| format!("create {name}"))?) {
+            if is_same(&self.client.environments().create(request).await.doing(|| format!("create {name}"))?) {
                 return Ok(Outcome::Written);
             }
         }
         let (approvals, emergency_approvals) = (Some(wanted.approvals), Some(wanted.emergency_approvals));
         let request = v1::SetEnvironmentRequest { name: name.clone(), approvals, emergency_approvals };
-        bulk::call(request, |request| async move { self.client.environments().set(request).await })
-            .await
-            .doing(|| format!("set the approvals of {name}"))?;
+        self.client.environments().set(request).await.doing(|| format!("set the approvals of {name}"))?;
         Ok(Outcome::Written)
     }
 
     async fn policy(&self, Policy { name, rules, vault_text }: &Policy) -> Result<Outcome, Failure> {
         let what = || format!("import the policy {name}");
-        let request = v1::GetPolicyRequest { name: name.clone() };
-        let current = optional(bulk::call(request, |request| async move { self.client.policies().get(request).await }).await)
-            .doing(what)?;
+        let current = optional(self.client.policies().get(v1::GetPolicyRequest { name: name.clone() }).await).doing(what)?;
         if let Some(current) = &current {
             if current.vault_text == *vault_text && (!vault_text.is_empty() || current.rules == *rules) {
                 return Ok(Outcome::Unchanged);
@@ -138,8 +132,7 @@ impl Importer<'_> {
         if vault_text.is_empty() {
             let policy = Some(v1::Policy { name: name.clone(), rules: rules.clone(), ..Default::default() });
             let expect = expectation(Some(current.map_or(0, |policy| policy.version)));
-            let request = v1::PutPolicyRequest { policy, expect };
-            bulk::call(request, |request| async move { self.client.policies().put(request).await }).await.doing(what)?;
+            self.client.policies().put(v1::PutPolicyRequest { policy, expect }).await.doing(what)?;
         } else {
             vault::write_policy(self.session, name, vault_text).await?;
         }
@@ -148,9 +141,7 @@ impl Importer<'_> {
 
     async fn role(&self, Role { name, description, policies }: &Role) -> Result<Outcome, Failure> {
         let what = || format!("import the role {name}");
-        let request = v1::GetRoleRequest { name: name.clone() };
-        let current =
-            optional(bulk::call(request, |request| async move { self.client.roles().get(request).await }).await).doing(what)?;
+        let current = optional(self.client.roles().get(v1::GetRoleRequest { name: name.clone() }).await).doing(what)?;
         if let Some(current) = &current {
             if (&current.description, &current.policies) == (description, policies) {
                 return Ok(Outcome::Unchanged);
@@ -162,8 +153,7 @@ impl Importer<'_> {
         if !self.options.dry_run {
             let (name, description, policies) = (name.clone(), description.clone(), policies.clone());
             let expect = expectation(Some(current.map_or(0, |role| role.version)));
-            let request = v1::PutRoleRequest { name, description, policies, expect };
-            bulk::call(request, |request| async move { self.client.roles().put(request).await }).await.doing(what)?;
+            self.client.roles().put(v1::PutRoleRequest { name, description, policies, expect }).await.doing(what)?;
         }
         Ok(Outcome::Written)
     }

@@ -28,7 +28,6 @@ pub(super) async fn write(
     entries: Vec<Entry>,
 ) -> Vec<(String, Fate)> {
     let bar = session.out.progress(entries.len() as u64, "importing");
-    bulk::begin(entries.len());
     let writer = Writer { import, session, client, environment, bar };
     let in_flight = concurrency(entries.iter().map(|(_, plain)| plain));
     let fates: Vec<Fate> = stream::iter(0..entries.len()).map(|at| writer.put(&entries[at])).buffered(in_flight).collect().await;
@@ -53,8 +52,7 @@ impl Writer<'_> {
             expect: self.import.expect(),
             metadata: None,
         };
-        let answer = bulk::call(request, |request| async move { self.client.secrets().put(request).await }).await;
-        let answer = answer.doing(|| format!("write {path}"));
+        let answer = self.client.secrets().put(request).await.doing(|| format!("write {path}"));
         self.bar.inc(1);
         if let Some(warning) = answer.as_ref().ok().and_then(|answer| answer.warning_text(path)) {
             self.bar.suspend(|| self.session.out.warn(&warning));

@@ -5,12 +5,11 @@ mod detector;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use bytes::Bytes;
 use ops_scan::{Confidence, Report, Scanner, Skipped};
-use proto_client::{Client, ClientError, v1};
+use proto_client::{Client, v1};
 
 use crate::{
     exit::{Doing, Exit, Failure},
@@ -20,9 +19,6 @@ use detector::{IndexDetector, RULE};
 
 /// The cluster's limit for one request.
 const MATCHES_PER_REQUEST: usize = 100;
-/// The cluster allows one more request each second.
-const RATE_LIMIT_WAIT: Duration = Duration::from_secs(2);
-const RATE_LIMIT_RETRIES: usize = 5;
 
 /// The index of one environment or folder, for one scan.
 pub(super) struct OwnValues {
@@ -41,9 +37,7 @@ impl OwnValues {
         loop {
             let cursor = index.next_cursor.clone();
             let request = v1::ExportScanIndexRequest { environment: environment.clone(), prefix: prefix.clone(), cursor };
-            let mut page = within_rate_limit(async || client.scan().export_index(request.clone()).await)
-                .await
-                .doing(|| format!("get the scan index of {environment}"))?;
+            let mut page = client.scan().export_index(request).await.doing(|| format!("get the scan index of {environment}"))?;
             entries.append(&mut page.entries);
             index = v1::ScanIndex {
                 indexed: index.indexed + page.indexed,
@@ -105,9 +99,7 @@ impl OwnValues {
                 export_id: self.index.export_id.clone(),
                 matches: batch.iter().map(|(_, matched)| matched.clone()).collect(),
             };
-            let answer = within_rate_limit(async || self.client.scan().report_matches(request.clone()).await)
-                .await
-                .doing(|| "report the matches".to_owned())?;
+            let answer = self.client.scan().report_matches(request).await.doing(|| "report the matches".to_owned())?;
             for ((name, _), verdict) in batch.iter().zip(answer.verdicts) {
                 verdicts.entry(name.clone()).or_default().extend(verdict.confirmed.then_some(verdict));
             }
@@ -167,15 +159,4 @@ impl OwnValues {
         report.complete &= !incomplete;
         report.skipped.insert(0, Skipped { path: format!("{}:{}*", self.environment, self.prefix), reason, incomplete });
     }
-}
-
-/// A large index has more pages than the rate limit allows at once.
-async fn within_rate_limit<T>(call: impl AsyncFn() -> Result<T, ClientError>) -> Result<T, ClientError> {
-    for _ in 0..RATE_LIMIT_RETRIES {
-        match call().await {
-            Err(error) if error.code == tonic::Code::ResourceExhausted => tokio::time::sleep(RATE_LIMIT_WAIT).await,
-            answer => return answer,
-        }
-    }
-    call().await
 }

@@ -10,7 +10,6 @@ use self::plan::{Plan, Verb};
 use super::wrote;
 use crate::{
     commands::{
-        bulk,
         change::{Proposal, item},
         expectation, located,
         location::Location,
@@ -230,11 +229,7 @@ fn proposed(verb: Verb, from: &str, to: &str, target_version: Option<u64>) -> v1
 async fn send(client: &Client, verb: Verb, request: v1::CopyRequest) -> Result<v1::PutResponse, Failure> {
     let paths = format!("{} to {}", request.from, request.to);
     match verb {
-        Verb::Copy => bulk::call(request, |request| async move { client.secrets().copy(request).await })
-            .await
-            .doing(|| format!("copy {paths}")),
-        Verb::Move => bulk::call(request, |request| async move { client.secrets().r#move(request).await })
-            .await
-            .doing(|| format!("move {paths}")),
+        Verb::Copy => client.secrets().copy(request).await.doing(|| format!("copy {paths}")),
+        Verb::Move => client.secrets().r#move(request).await.doing(|| format!("move {paths}")),
     }
 }

@@ -11,7 +11,7 @@ use super::{partial, versions::Chosen};
 use crate::{
     commands::{
         all_below,
-        bulk::{self, CALLS_IN_FLIGHT},
+        bulk::CALLS_IN_FLIGHT,
         change::{Proposal, item},
         confirm, expectation, folder, located, secrets,
     },
@@ -68,7 +68,6 @@ async fn targets(session: &Session, client: &Client, chosen: &Chosen, deleted: b
         }
         targets.extend(found.into_iter().map(|secret| (secret.path, secret.newest_version)));
     }
-    bulk::begin(targets.len());
     let targets = targets.into_iter().map(|(path, version)| Target { path, version }).collect();
     Ok((environment.unwrap_or_default(), targets))
 }
@@ -113,9 +112,8 @@ pub(super) async fn delete(
         let items = together.iter().map(deletion).collect();
         let request = v1::TransactRequest { environment: environment.clone(), items };
         let done = at * TOGETHER_MAX;
-        let answer = bulk::call(request, |request| async move { client.secrets().transact(request).await })
-            .await
-            .doing(|| format!("delete them ({done} of {} were deleted)", targets.len()));
+        let answer =
+            client.secrets().transact(request).await.doing(|| format!("delete them ({done} of {} were deleted)", targets.len()));
         match answer {
             Ok(answer) => {
                 answer.warnings.iter().for_each(|warning| session.out.warn(warning));
@@ -129,7 +127,8 @@ pub(super) async fn delete(
     let back = if paths.len() <= SHOWN_MAX {
         format!("`holdfast secret undelete -e {environment} {}` restores them", paths.join(" "))
     } else {
-        let named = chosen.paths.join(" ");
+        let prefix = format!("{environment}:");
+        let named = Vec::from_iter(chosen.paths.iter().map(|path| path.strip_prefix(&prefix).unwrap_or(path))).join(" ");
         format!("`holdfast secret undelete -r -e {environment} {named}` restores them, along with anything deleted there earlier")
     };
     session.out.done(&document, &format!("deleted {} of {environment} (record {index}); {back}", secrets(paths.len())))
@@ -163,11 +162,7 @@ pub(super) async fn undelete(session: &Session, client: &Client, chosen: &Chosen
     let calls = targets.iter().map(|target| {
         let (environment, path) = (environment.clone(), target.path.clone());
         let request = v1::VersionsRequest { environment, path: path.clone(), ..Default::default() };
-        async move {
-            bulk::call(request, |request| async move { client.secrets().undelete(request).await })
-                .await
-                .doing(|| format!("undelete {path}"))
-        }
+        async move { client.secrets().undelete(request).await.doing(|| format!("undelete {path}")) }
     });
     // Futures are made first: a closure over borrowed targets would have to hold for every lifetime.
     let calls: Vec<_> = calls.collect();

@@ -23,8 +23,7 @@ impl Importer<'_> {
         };
         let versions: Vec<&Version> = secret.versions.iter().filter(is_usable).collect();
         let request = v1::HistoryRequest { environment: environment.to_owned(), path: secret.path.clone() };
-        let history = optional(bulk::call(request, |request| async move { self.client.secrets().history(request).await }).await)
-            .doing(|| format!("find {}", secret.path))?;
+        let history = optional(self.client.secrets().history(request).await).doing(|| format!("find {}", secret.path))?;
         let Some(current) = history.and_then(|history| history.secret) else {
             return self.write(environment, secret, &versions, None).await;
         };
@@ -57,10 +56,7 @@ impl Importer<'_> {
     async fn current_value(&self, environment: &str, current: &v1::SecretSummary) -> Result<Option<Plain>, Failure> {
         let request =
             v1::GetRequest { environment: environment.to_owned(), path: current.path.clone(), version: current.newest_version };
-        match bulk::call(request, |request| async move { self.client.secrets().get(request).await })
-            .await
-            .doing(|| format!("read {}", current.path))
-        {
+        match self.client.secrets().get(request).await.doing(|| format!("read {}", current.path)) {
             Err(failure) if failure.exit == Exit::Conflict => Ok(None),
             answer => Ok(Some(Plain::from(answer?.value))),
         }
@@ -91,10 +87,7 @@ impl Importer<'_> {
                 expect: expectation(Some(newest)),
                 metadata: Some(v1::Metadata { ttl_ms, ..metadata.clone() }),
             };
-            match bulk::call(request, |request| async move { self.client.secrets().put(request).await })
-                .await
-                .doing(|| format!("write {path}"))
-            {
+            match self.client.secrets().put(request).await.doing(|| format!("write {path}")) {
                 Ok(answer) => {
                     answer.warning_text(path).iter().for_each(|warning| self.session.out.warn(warning));
                     (newest, expires_at_ms, metadata) = (answer.version, answer.expires_at_ms, v1::Metadata::default());
@@ -113,9 +106,7 @@ impl Importer<'_> {
         if metadata != v1::Metadata::default() {
             let request =
                 v1::SetMetadataRequest { environment: environment.to_owned(), path: path.clone(), metadata: Some(metadata) };
-            bulk::call(request, |request| async move { self.client.secrets().set_metadata(request).await })
-                .await
-                .doing(|| format!("set the metadata of {path}"))?;
+            self.client.secrets().set_metadata(request).await.doing(|| format!("set the metadata of {path}"))?;
         }
         Ok(Outcome::Written)
     }

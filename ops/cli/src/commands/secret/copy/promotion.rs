@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::plan::{Item, Plan};
 use crate::{
-    commands::{bulk, secrets},
+    commands::secrets,
     exit::{Doing, Exit, Failure},
     settings::Session,
 };
@@ -15,8 +15,7 @@ const ITEMS_MAX: usize = 64;
 
 /// Applies the promotions if all have their approvals. Otherwise it leaves them open, for the next run to find.
 pub(super) async fn apply_or_request(session: &Session, client: &Client, plan: &Plan) -> Result<(), Failure> {
-    let request = v1::ListPromotionsRequest { open_only: true };
-    let open = bulk::call(request, |request| async move { client.promotions().list(request).await }).await;
+    let open = client.promotions().list(v1::ListPromotionsRequest { open_only: true }).await;
     let open = open.doing(|| "list the promotions".to_owned())?.promotions;
     let mut requested = Vec::new();
     for items in plan.items.chunks(ITEMS_MAX) {
@@ -54,22 +53,19 @@ async fn create(client: &Client, plan: &Plan, items: &[Item]) -> Result<v1::Prom
         prefixes: Vec::new(),
     };
     let what = format!("copy {} to {}", plan.from, plan.to);
-    let promotion =
-        bulk::call(request, |request| async move { client.promotions().plan(request).await }).await.doing(|| what.clone())?;
+    let promotion = client.promotions().plan(request).await.doing(|| what.clone())?;
     if covers(&promotion, plan, items) {
         return Ok(promotion);
     }
     let id = promotion.id;
-    let request = v1::PromotionRequest { id, reason: String::new() };
-    let cancelled = bulk::call(request, |request| async move { client.promotions().cancel(request).await }).await;
+    let cancelled = client.promotions().cancel(v1::PromotionRequest { id, reason: String::new() }).await;
     cancelled.doing(|| format!("cancel the promotion {id}"))?;
     let why = "a secret has just changed, or the target has one that you may not list";
     Err(Failure::new(Exit::Conflict, format!("cannot {what}"), why).next("try again, or use `holdfast promote plan`"))
 }
 
 async fn apply(session: &Session, client: &Client, id: u64) -> Result<(), Failure> {
-    let request = v1::PromotionRequest { id, reason: String::new() };
-    let applied = bulk::call(request, |request| async move { client.promotions().apply(request).await }).await;
+    let applied = client.promotions().apply(v1::PromotionRequest { id, reason: String::new() }).await;
     let applied = applied.doing(|| format!("apply the promotion {id}"))?;
     applied.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
     Ok(())
