@@ -123,7 +123,9 @@ async fn set(session: &Session, request: v1::SetEnvironmentRequest) -> Result<()
 async fn delete(session: &Session, name: &str) -> Result<(), Failure> {
     confirm(session, &format!("Delete the environment {name} and its keys?"))?;
     let answer = session.client().await?.environments().delete(v1::DeleteEnvironmentRequest { name: name.to_owned() }).await;
-    let is_in_use = answer.as_ref().is_err_and(|error| error.code == tonic::Code::FailedPrecondition);
+    let is_in_use = answer
+        .as_ref()
+        .is_err_and(|error| error.code == tonic::Code::FailedPrecondition && !error.message.contains("feature level"));
     let answer = answer.doing(|| format!("delete the environment {name}")).map_err(|failure| {
         let next = format!("resolve that, and try again. `holdfast secret destroy PATH --all -e {name}` destroys a secret");
         if is_in_use { failure.next(next) } else { failure }

@@ -178,12 +178,18 @@ fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
         let from = format!("{} {}", item.from, version(item.from_version));
         let standing = if item.new_version > 0 { item.new_version } else { item.to_version };
         let to = format!("{} {}", item.to, version(standing));
-        let bytes =
-            if item.to_version == 0 { item.from_bytes.to_string() } else { format!("{} → {}", item.to_bytes, item.from_bytes) };
         let fields = changed_fields(&item.fields_added, &item.fields_removed, &item.fields_changed);
-        [item.kind.clone(), from, to, bytes, fields, time::local(item.from_created_at_ms)]
+        [item.kind.clone(), from, to, sizes(item), fields, time::local(item.from_created_at_ms)]
     };
     table::rows(out, &["CHANGE", "FROM", "TO", "BYTES", "FIELDS", "CREATED"], plan.items.iter().map(row))
+}
+
+/// The size before and after. The server sends 0 for a size that it withholds, so 0 is shown only if the target's value is known.
+fn sizes(item: &v1::PromotionDifference) -> String {
+    let is_known = item.to_bytes > 0 || item.kind == "same";
+    let [from, to] =
+        [item.from_bytes, item.to_bytes].map(|bytes| if bytes > 0 || is_known { bytes.to_string() } else { "?".to_owned() });
+    if item.to_version == 0 { from } else { format!("{to} → {from}") }
 }
 
 fn document(plan: &v1::Promotion) -> Value {
