@@ -64,6 +64,19 @@ class Advice(CommandCase):
         self.fails(4, f"next: ask another approver to run `{approve}`", f"{approve} --token-file lead")
         self.sh(f"{approve} --token-file cleo && {apply}")
 
+    def test_a_promotion_does_not_show_a_withheld_size_as_zero(self):
+        self.put("a", "old")
+        self.sh("printf newer | holdfast put staging:$APP/a -")
+        plan = "holdfast promote plan --from staging --to $APP $APP/a=a -o table"
+        self.assertIn("3 → 5", self.sh(plan))
+        self.assertIn("? → ", self.sh(plan, HOLDFAST_TOKEN=self.token("staging:$APP/*:read,promote", "$APP:*:promote")))
+
+    def test_the_advice_after_deleting_a_folder_restores_it_without_a_warning(self):
+        self.sh("holdfast import - --format dotenv --prefix many", "".join(f"K{number}=1\n" for number in range(21)))
+        [undelete] = commands_in(self.sh("holdfast rm -r $APP:many --yes 2>&1"))
+        self.assertNotIn("warning", self.sh(f"{undelete} 2>&1"))
+        self.assertEqual(len(self.json("holdfast export --prefix many")), 21)
+
     def test_a_tokens_name_leads_to_its_accessor(self):
         token = self.token("staging:*:read")
         said = self.fails(2, "the accessor of the token of", "holdfast token revoke $APP").stderr
