@@ -53,7 +53,8 @@ async fn round(kind: Kind, stage: &mut Stage, load: &Load, dice: &mut Dice) -> R
     let before = stage.led().await?;
     let fault = history.now();
     inject(kind, before.node, stage).await?;
-    let over = over(kind, fault, load).await?;
+    // Cutting a network takes a moment. Writes that began meanwhile can succeed, and must not end the round.
+    let over = over(kind, history.now(), load).await?;
     let gap = gaps::of(&history.writes_since(fault), history.writers(), fault, over);
     undo(kind, before.node, stage).await?;
     let after = stage.settle().await?;
