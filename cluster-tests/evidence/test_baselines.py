@@ -57,8 +57,9 @@ class Baselines(Case):
 
         recent = f"access production:app/a --at {times[1]}"
         expected, oldest = self.ask(recent), min(self.backups.glob("journal/*.segment"))
-        for file in self.local.iterdir():
-            file.write_bytes(file.read_bytes()[:-1])
+        with self.cluster.suspended():
+            for file in self.local.iterdir():
+                file.write_bytes(file.read_bytes()[:-1])
         self.assertEqual(self.ask(recent), expected, "the baseline in the backup store is used")
         self.sh("holdfast snapshot save")
         shutil.move(oldest, self.home)

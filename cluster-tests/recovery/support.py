@@ -111,6 +111,12 @@ class Case(unittest.TestCase):
         new.start()
         return new
 
+    def copy_backups(self, owner: Cluster, target: Path, *without: str) -> Path:
+        """Copies the location of a running cluster, which could otherwise rename a file between the listing and the copy."""
+        with owner.suspended():
+            shutil.copytree(self.backups, target, ignore=shutil.ignore_patterns(*without))
+        return target
+
     def clone(self, cluster: Cluster) -> Cluster:
         """A snapshot of the disk of a running one-node cluster, with other ports. It is not started."""
         home, (node,) = Path(tempfile.mkdtemp(dir=self.home)), cluster.ids

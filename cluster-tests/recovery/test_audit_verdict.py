@@ -26,7 +26,7 @@ class AuditVerdict(Case):
     def test_a_lost_audit_file_fails_every_verdict_until_the_leader_has_replaced_it(self):
         self.save("v1")
         last = self.save("v2")
-        shutil.copytree(self.backups, self.offsite)
+        self.copy_backups(self.live, self.offsite)
         audit = self.live.json("snapshot", "verify", self.offsite, self.seal)["audit"]
         self.assertEqual(audit, {"first": 1, "last": last, "chain_verified": True, "needs_key": False, "problem": None})
         files = sorted(self.offsite.glob("audit/*/*.records"))
@@ -71,5 +71,6 @@ class AuditVerdict(Case):
         (failed,) = [step for step in report["steps"] if not step["passed"]]
         self.assertIn("another history", failed["detail"])
         shutil.rmtree(self.offsite / "audit")
-        shutil.copytree(self.backups / "audit", self.offsite / "audit")
+        with self.live.suspended():
+            shutil.copytree(self.backups / "audit", self.offsite / "audit")
         self.assertIn("another history", self.verify(self.offsite, self.seal))

@@ -49,8 +49,7 @@ class Planner(Case):
 
     def test_a_restore_from_a_copy_asks_the_original_location_but_does_not_depend_on_it(self):
         old = self.cluster()
-        with old.suspended():
-            copy = shutil.copytree(self.backups, self.home / "off-site")
+        copy = self.copy_backups(old, self.home / "off-site")
         new = self._create(1, first=11, flags=["--around", str(old.seal)])
 
         def role():

@@ -113,9 +113,7 @@ class RandomHistory(Case):
 
     def run_trial_on_a_copied_location(self):
         """The copy has no running owner, so the trial is live. Its files are then replicated back."""
-        copy = self.home / f"copy-{len(self.writes)}"
-        with self.live.suspended():
-            shutil.copytree(self.backups, copy)
+        copy = self.copy_backups(self.live, self.home / f"copy-{len(self.writes)}")
         with mock.patch.object(self.live, "settings", [f"backup.to={copy}"]):
             trial = self.restore(self.live, location=copy)
         epoch = trial.report["epoch"]

@@ -2,7 +2,6 @@
 
 import io
 import json
-import shutil
 import ssl
 import tarfile
 import threading
@@ -26,7 +25,7 @@ class Restorable(Case):
 
     def test_a_gap_fails_verify_and_the_drill_and_a_restore_needs_consent(self):
         first, lost, last = (self.save(value, "--incremental") for value in ["v1", "v2", "v3"])
-        shutil.copytree(self.backups, self.offsite, ignore=shutil.ignore_patterns(lost["file"] + "*"))
+        self.copy_backups(self.live, self.offsite, lost["file"] + "*")
         verified = self.live.attempt("snapshot", "verify", self.offsite, "-o", "json")
         found = json.loads(verified.stdout)["restorable"]
         self.assertEqual(
@@ -43,7 +42,7 @@ class Restorable(Case):
         )
 
     def test_a_stale_copy_fails_a_drill(self):
-        shutil.copytree(self.backups, self.offsite)
+        self.copy_backups(self.live, self.offsite)
         self.save("newer", "--incremental")
         code, report = self.live.drill(self.offsite, "--report-to-cluster")
         self.assertEqual(code, 8)

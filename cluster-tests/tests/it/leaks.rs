@@ -9,6 +9,13 @@ use std::time::Duration;
 
 const HOME: &str = "production";
 
+/// Keeps the three nodes from renaming a file after `search` has listed it.
+pub(crate) fn while_suspended(cluster: &ProcessCluster, search: impl FnOnce()) {
+    (0..3).for_each(|node| cluster.signal(node, libc::SIGSTOP));
+    search();
+    (0..3).for_each(|node| cluster.signal(node, libc::SIGCONT));
+}
+
 pub(crate) fn files_under(directory: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
@@ -101,9 +108,11 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
         files
     };
     // While it runs, after it was killed, and after it was stopped in order.
-    let running = files(&cluster);
-    assert!(running.len() > 20, "there is something to search: {running:?}");
-    assert_eq!(hits(&running, &planted), Vec::<String>::new());
+    while_suspended(&cluster, || {
+        let running = files(&cluster);
+        assert!(running.len() > 20, "there is something to search: {running:?}");
+        assert_eq!(hits(&running, &planted), Vec::<String>::new());
+    });
     cluster.kill(0);
     cluster.signal(1, libc::SIGTERM);
     cluster.signal(2, libc::SIGTERM);

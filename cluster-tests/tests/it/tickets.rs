@@ -1,6 +1,6 @@
 //! New nodes come by tickets: each opens once, within its time, and only for the cluster that it is from.
 
-use crate::leaks::files_under;
+use crate::leaks::{files_under, while_suspended};
 use crate::planted::{Planted, hits};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -242,13 +242,15 @@ async fn neither_ticket_nor_keys_are_left_in_a_data_directory_a_log_or_what_is_s
 
     let said = desk.path("said");
     std::fs::write(&said, [invited, first.1, second.1].concat()).unwrap();
-    let mut files = vec![said];
-    for node in 0..3 {
-        files_under(&desk.cluster.home(node).join("data"), &mut files);
-        files.push(desk.cluster.log(node));
-    }
     let planted =
         [Planted::new("ticket", &token), Planted::new("key of the node", &peer), Planted::new("key of the seal", &seal)];
-    assert_eq!(hits(&files, &planted), Vec::<String>::new());
+    while_suspended(&desk.cluster, || {
+        let mut files = vec![said];
+        for node in 0..3 {
+            files_under(&desk.cluster.home(node).join("data"), &mut files);
+            files.push(desk.cluster.log(node));
+        }
+        assert_eq!(hits(&files, &planted), Vec::<String>::new());
+    });
     assert!(!hits(&[desk.path("node4/seal.key"), desk.path("node4/tls/peer.key")], &planted).is_empty(), "the search finds them");
 }

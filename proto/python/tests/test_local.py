@@ -37,12 +37,13 @@ def test_the_local_server_is_shared_private_and_survives_what_happens_on_a_lapto
     assert stat.S_IMODE(server.directory.stat().st_mode) == 0o700
     (environment,) = server_environments
     assert "canary" not in environment.values()
-    files = [path for path in server.directory.rglob("*") if path.is_file()]
-    assert not [path for path in files if b"canary" in path.read_bytes()]
 
     # It crashes, another program takes its port, and its certificate grows old.
     os.kill(server.pid, signal.SIGKILL)
     eventually(lambda: server.pid is None)
+    # Searched only now, because a running server renames its files.
+    files = [path for path in server.directory.rglob("*") if path.is_file()]
+    assert not [path for path in files if b"canary" in path.read_bytes()]
     certificate = server.directory / "kit/node1/tls/client.pem"
     old = certificate.read_text()
     os.utime(certificate, (0, 0))
