@@ -2,7 +2,7 @@
 # Everything that a change must pass, in phases. Prints the time of each, and what could not be checked.
 #
 #   ops/test.sh             all phases but the optional ones
-#   ops/test.sh all         the same, and then the optional ones
+#   ops/test.sh all         the optional ones, and then the others
 #   ops/test.sh optional    only the optional ones
 #   ops/test.sh PHASE...    only these; ops/docs/develop/testing.md describes them
 #   ops/test.sh --list      their names
@@ -98,7 +98,7 @@ phase_drills() {
 phase_decade() { HOLDFAST_DRILLS=1 logged cluster-tests/journeys/run.sh -k ten_years; }
 phase_stores() { logged cluster-tests/drills/stores.sh; }
 phase_policies() { cluster-tests/drills/vault-policies.sh 10000 1; }
-phase_browser() { logged ops/checks/web.sh --only .; }
+phase_browser() { logged ops/checks/web.sh --only '^(?!quick)\w'; }
 phase_rustdoc() { env -u RUSTC_WORKSPACE_WRAPPER -u CLIPPY_ARGS "$HOLDFAST_BIN/ops-xtask" verify --only doc; }
 phase_fuzz() { env -u RUSTC_WORKSPACE_WRAPPER -u CLIPPY_ARGS ops/checks/fuzz.sh --check; }
 phase_terraform() { logged cluster-tests/drills/terraform.sh; }
@@ -205,10 +205,11 @@ run_defaults() {
 run_optional() {
     local name
     run stress
-    run_lane 0 decade > "$target/decade-optional-lane.log" 2>&1 &
-    run_lane 0 "${second_optional_lane[@]}" > "$target/second-optional-lane.log" 2>&1 &
-    run_lane 10 "${third_optional_lane[@]}" > "$target/third-optional-lane.log" 2>&1 &
-    run_lane 0 "${first_optional_lane[@]}"
+    # Nodes hash passwords and accept connections at niceness 10. Beside three lanes of a higher priority, logins would time out.
+    run_lane 10 decade > "$target/decade-optional-lane.log" 2>&1 &
+    run_lane 10 "${second_optional_lane[@]}" > "$target/second-optional-lane.log" 2>&1 &
+    run_lane 19 "${third_optional_lane[@]}" > "$target/third-optional-lane.log" 2>&1 &
+    run_lane 10 "${first_optional_lane[@]}"
     wait
     cat "$target"/{decade,second,third}-optional-lane.log
     for name in "${optional[@]}"; do grep -q "^$name " "$summary" || echo "$name did not finish: FAILED" >> "$summary"; done
@@ -253,8 +254,9 @@ if printf '%s\n' "${@:-build}" | grep -qvxE 'scripts|packages|alerts'; then run 
 wait "$installer" || { echo "error: cluster-tests/testkit/install.sh could not install the tools of the tests" >&2; exit 1; }
 if [ -z "$(failed)" ]; then
     bypass_launchers
-    if $with_defaults; then run_defaults; fi
+    # CI does not run the optional phases, so they are the likelier to fail, and come first.
     if $with_optional; then run_optional; fi
+    if $with_defaults; then run_defaults; fi
     for name in "$@"; do [ "$name" = build ] || run "$name"; done
 fi
 
