@@ -14,7 +14,8 @@ require openssl git rsync setsid micromamba
 tools=$(tool pipelines)
 PATH=$bin:$tools/bin:$tools/node_modules/.bin:$PATH
 parts=$PWD/cluster-tests/drills/pipelines repository=$home/repository logs=$home/logs
-hold_seconds=15
+# Long enough for a dozen commands on a busy machine.
+hold_seconds=30
 # Parameters for the issuer, which replace claims of the next job.
 claims=
 # The number of the current job, which its identity token carries.
