@@ -2,6 +2,7 @@
 
 import json
 import os
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 
 from support import Case, until
@@ -167,18 +168,48 @@ class Archives(CoverageCase):
         self.addCleanup(cluster.kill, 1)
         return cluster
 
+    def archive(self, record):
+        def is_archived():
+            for _ in range(10):
+                custom = {f"key{number}": os.urandom(250).hex() for number in range(30)}
+                self.http("POST", f"/v1/development/metadata/{self.app}/new", {"custom_metadata": custom})
+            return self.http("GET", "/api/v1/audit/head")["held_seq"] > record
+
+        until("the record is archived", is_archived, 180)
+
+    def test_questions_are_answered_while_their_records_leave_the_disk(self):
+        self.put("new", "x")
+        self.sh("holdfast get $APP/new")
+
+        def ask(question, rows):
+            while not archiving.done():
+                answer = self.http("GET", f"/api/v1/{question}")
+                self.assertTrue(answer[rows] or not answer["coverage"]["complete"], answer)
+
+        def search(flags):
+            while not archiving.done():
+                answer = self.json(f"env -u HOLDFAST_ENV holdfast audit query --limit 10000 {flags}")
+                found = [record["seq"] for record in answer["records"]]
+                self.assertEqual(sorted(found), list(range(1, max(found) + 1)))
+
+        with ThreadPoolExecutor(6) as pool:
+            archiving = pool.submit(self.archive, 200)
+            jobs = [
+                pool.submit(ask, f"environments/development/readers/{self.app}/new", "readers"),
+                pool.submit(ask, "audit/seen?principal=root", "secrets"),
+                pool.submit(ask, "audit/totals?environment=development", "secrets"),
+                pool.submit(search, "--oldest-first"),
+                pool.submit(search, ""),
+            ]
+        for job in [archiving, *jobs]:
+            job.result()
+
     def test_counts_name_the_archive_and_searches_find_the_moves_in_it(self):
         self.put("old", "x")
         self.sh("holdfast get $APP/old && holdfast secret move $APP/old $APP/new")
         moved = self.records("--operation secret.move")[0]["seq"]
 
-        def is_archived():
-            for _ in range(10):
-                custom = {f"key{number}": os.urandom(250).hex() for number in range(30)}
-                self.http("POST", f"/v1/development/metadata/{self.app}/new", {"custom_metadata": custom})
-            return self.http("GET", "/api/v1/audit/head")["held_seq"] > moved
-
-        until("the move is archived", is_archived, 180)
+        self.archive(moved)
         self.assertEqual(self.gaps("secret readers $APP/new"), ["archived"])
         self.assertNotIn("nobody", self.remarks("secret readers $APP/new"))
         self.assertEqual(self.gaps("audit query --operation secret.read"), [])

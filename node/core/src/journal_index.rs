@@ -15,6 +15,8 @@ use storage::journal_index::{Deed, JournalIndex, Subject, Times, Wanted};
 
 /// How often it is told how far the index has come.
 const TELLING: Duration = Duration::from_secs(5);
+/// How often a count starts again because archived records have left the disk.
+const RECOUNTS_MAX: usize = 16;
 
 /// Somebody who has read a version of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -280,15 +282,18 @@ async fn counted<K: Ord + Send + 'static>(
 ) -> Result<BTreeMap<K, Times>, Unanswered> {
     let (index, view) = (engine.index.clone(), engine.view());
     let first = engine.journal.first_seq();
-    raft::offload(move || {
+    let (from, counted) = raft::offload(move || {
         let from = index.first_since(since.0)?;
         check_held((first, from), since, &view)?;
         let mut counted = BTreeMap::<K, Times>::new();
         let records = from..last.map_or(u64::MAX, |last| last.0 + 1);
         index.count_within(&wanted, records, |deed, times| counted.entry(of(&deed)).or_default().add(times))?;
-        Ok(counted)
+        Ok::<_, Unanswered>((from, counted))
     })
-    .await?
+    .await??;
+    // The index skips records that have left the disk meanwhile.
+    check_held((engine.journal.first_seq(), from), since, &engine.view())?;
+    Ok(counted)
 }
 
 /// Refuses a question that reaches back behind the first record here, where there was one before.
@@ -313,6 +318,18 @@ fn archived_before(first: u64, view: &View) -> Option<Stamp> {
 pub fn countable(engine: &Engine, since: Stamp) -> Stamp {
     let archived = archived_before(engine.journal.first_seq(), &engine.view());
     archived.map_or(since, |last| since.max(Stamp(last.0 + 1)))
+}
+
+/// Runs `count` with the [`countable`] start of a period. If archived records leave the disk meanwhile, it runs again with the new start.
+pub async fn count_since<F: Future>(engine: &Engine, since: Stamp, count: impl Fn(Stamp) -> F) -> F::Output {
+    for _ in 0..RECOUNTS_MAX {
+        let first = engine.journal.first_seq();
+        let result = count(countable(engine, since)).await;
+        if engine.journal.first_seq() <= first {
+            return result;
+        }
+    }
+    count(countable(engine, since)).await
 }
 
 /// Tells how far the index has come, for as long as the node runs.

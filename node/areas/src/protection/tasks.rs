@@ -2,7 +2,7 @@
 
 use crate::feature::FeatureContext;
 use node_core::engine::{Engine, View};
-use node_core::journal_index::{countable, seen_by};
+use node_core::journal_index::{count_since, seen_by};
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::protection::{Action, Measure, ProtectionUpkeep, ROTATE_LOOKBACK_MS};
 use node_domain::ids::Stamp;
@@ -48,8 +48,9 @@ pub(super) async fn rotate_what_was_read(FeatureContext { services, replica, clo
 }
 
 async fn rotate(engine: &Engine, measure: &Measure) -> Result<(), String> {
-    let since = countable(engine, Stamp(measure.begins.0.saturating_sub(ROTATE_LOOKBACK_MS * 1000)));
-    let seen = seen_by(engine, &measure.principal, since).await.map_err(|why| why.to_string())?;
+    let since = Stamp(measure.begins.0.saturating_sub(ROTATE_LOOKBACK_MS * 1000));
+    let seen = count_since(engine, since, |start| seen_by(engine, &measure.principal, start)).await;
+    let seen = seen.map_err(|why| why.to_string())?;
     let (mut secrets, mut not_rotated) = (Vec::new(), 0);
     let view = engine.view();
     for read in seen {

@@ -3,7 +3,7 @@
 use crate::api::audit::coverage::{self, Reach};
 use crate::api::people::{self, Logins};
 use crate::request::{Reply, ServiceContext};
-use node_core::journal_index;
+use node_core::journal_index::{self, count_since};
 use node_core::status::Refused;
 use node_domain::State;
 use node_domain::areas::exposures::{Access, ExposureCause, ValueId, VersionId};
@@ -31,7 +31,7 @@ pub async fn of(services: &ServiceContext, principal: &PrincipalName, since: Sta
 pub async fn of_names(services: &ServiceContext, names: &BTreeSet<PrincipalName>, since: Stamp) -> Reply<KnownValues> {
     let mut on_disk = Vec::new();
     for name in names {
-        let known = journal_index::known_to(&services.engine, name, journal_index::countable(&services.engine, since)).await;
+        let known = count_since(services, since, |start| journal_index::known_to(services, name, start)).await;
         on_disk.extend(known.map_err(|why| Refused::unavailable(why.to_string()))?);
     }
     // After the search, so that the summary covers records which left the disk meanwhile.
@@ -55,8 +55,7 @@ pub async fn of_names(services: &ServiceContext, names: &BTreeSet<PrincipalName>
 pub async fn names_of(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<BTreeSet<PrincipalName>> {
     let (mut names, mut creators) = (BTreeSet::from([principal.clone()]), vec![principal.clone()]);
     while let Some(creator) = creators.pop() {
-        let found =
-            journal_index::token_names(&services.engine, &creator, journal_index::countable(&services.engine, since)).await;
+        let found = count_since(services, since, |start| journal_index::token_names(services, &creator, start)).await;
         let mut found = found.map_err(|why| Refused::unavailable(why.to_string()))?;
         if journal_index::countable(&services.engine, since) > since {
             found.extend(services.view().state.areas().exposures.token_names.of(&creator));

@@ -32,23 +32,27 @@ impl AuditService {
         let (environment, path) = place?;
         let home = done.view.state.environment(&environment)?;
         let secret = home.secret(&path)?;
-        let (since, counted_from_ms) = since(door, message.from_ms);
-        let mut covered = coverage::of_count(door, message.from_ms, done.index).await?;
-        let scope = Scope {
-            environment: Some(environment.to_string()),
-            subject: Subject::Is(path.to_string()),
-            followed: Some(secret.id.0),
-        };
-        moves::add(door, &mut covered, scope, Reach::Disk).await?;
-        if was_deleted(door, &environment, since, done.index).await? {
-            let text = format!(
-                "an earlier environment {environment} was deleted, and the reads of its secrets are not included; \
+        let (environment, path, from_ms, last) = (&environment, &path, message.from_ms, done.index);
+        let count = |since| async move {
+            let mut covered = coverage::of_count(door, from_ms, last).await?;
+            let scope = Scope {
+                environment: Some(environment.to_string()),
+                subject: Subject::Is(path.to_string()),
+                followed: Some(secret.id.0),
+            };
+            moves::add(door, &mut covered, scope, Reach::Disk).await?;
+            if was_deleted(door, environment, since, last).await? {
+                let text = format!(
+                    "an earlier environment {environment} was deleted, and the reads of its secrets are not included; \
                  `holdfast audit query --subject {environment}:{path}` finds them"
-            );
-            coverage::add_gap(&mut covered, coverage::gap("deleted", (0, home.about.created.as_ms()), 0, text));
-        }
-        let readers = journal_index::readers(door, secret.id, since, Revision(done.index)).await.map_err(unanswered)?;
-        let refused = journal_index::refused_at(door, (&environment, &path), since).await.map_err(unanswered)?;
+                );
+                coverage::add_gap(&mut covered, coverage::gap("deleted", (0, home.about.created.as_ms()), 0, text));
+            }
+            let readers = journal_index::readers(door, secret.id, since, Revision(last)).await.map_err(unanswered)?;
+            let refused = journal_index::refused_at(door, (environment, path), since).await.map_err(unanswered)?;
+            Ok((covered, readers, refused))
+        };
+        let ((covered, readers, refused), counted_from_ms) = count_from(door, from_ms, count).await?;
         let reader = |reader: journal_index::Reader| v1::SecretReader {
             principal: reader.principal.to_string(),
             display_name: people::display_name(&done.view.state, reader.principal.as_str()),
@@ -79,24 +83,28 @@ impl AuditService {
         let done = self.0.submit(&caller, &message, Ok(Self::command(caller.operation, &message.principal))).await?;
         let state = &done.view.state;
         let logins = people::logins(&self.0, &caller, state, &message.principal, Reach::Archive).await?;
-        let (since, counted_from_ms) = since(&self.0, message.from_ms);
-        let mut covered = coverage::of_period(&self.0, message.from_ms, 0, Reach::Disk).await?;
-        people::duplicate_gaps(state, &logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
-        let mut secrets = Vec::new();
-        for login in &logins {
-            for seen in journal_index::seen_by(&self.0, login, since).await.map_err(unanswered)? {
-                let now = state.environment(&seen.environment).ok().and_then(|home| home.secret_by_id(seen.secret));
-                secrets.push(v1::SeenSecret {
-                    environment: seen.environment.to_string(),
-                    path: now.map_or(&seen.path, |now| &now.path).to_string(),
-                    secret_id: seen.secret.0,
-                    version: seen.version,
-                    count: seen.count,
-                    last_at_ms: seen.last.as_ms(),
-                    principal: login.to_string(),
-                });
+        let (logins, from_ms) = (&logins, message.from_ms);
+        let count = |since| async move {
+            let mut covered = coverage::of_period(&self.0, from_ms, 0, Reach::Disk).await?;
+            people::duplicate_gaps(state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
+            let mut secrets = Vec::new();
+            for login in logins {
+                for seen in journal_index::seen_by(&self.0, login, since).await.map_err(unanswered)? {
+                    let now = state.environment(&seen.environment).ok().and_then(|home| home.secret_by_id(seen.secret));
+                    secrets.push(v1::SeenSecret {
+                        environment: seen.environment.to_string(),
+                        path: now.map_or(&seen.path, |now| &now.path).to_string(),
+                        secret_id: seen.secret.0,
+                        version: seen.version,
+                        count: seen.count,
+                        last_at_ms: seen.last.as_ms(),
+                        principal: login.to_string(),
+                    });
+                }
             }
-        }
+            Ok((covered, secrets))
+        };
+        let ((covered, secrets), counted_from_ms) = count_from(&self.0, from_ms, count).await?;
         let principals: Vec<String> = logins.iter().map(ToString::to_string).collect();
         let display_names = people::display_names(state, &principals);
         Ok(v1::SeenResponse { secrets, counted_from_ms, coverage: Some(covered), principals, display_names })
@@ -111,16 +119,19 @@ impl AuditService {
         let command = place.clone().map(|_| Self::command(caller.operation, &about));
         self.0.submit(&caller, &message, command).await?;
         let (environment, folder) = place?;
-        let (since, counted_from_ms) = since(&self.0, message.from_ms);
-        let mut covered = coverage::of_period(&self.0, message.from_ms, 0, Reach::Disk).await?;
-        let scope = Scope {
-            environment: Some(environment.to_string()),
-            subject: Subject::Begins(folder.as_str().to_owned()),
-            followed: None,
+        let (environment, folder, from_ms) = (&environment, &folder, message.from_ms);
+        let count = |since| async move {
+            let mut covered = coverage::of_period(&self.0, from_ms, 0, Reach::Disk).await?;
+            let scope = Scope {
+                environment: Some(environment.to_string()),
+                subject: Subject::Begins(folder.as_str().to_owned()),
+                followed: None,
+            };
+            moves::add(&self.0, &mut covered, scope, Reach::Disk).await?;
+            Ok((covered, journal_index::totals(&self.0, environment, folder.as_str(), since).await.map_err(unanswered)?))
         };
-        moves::add(&self.0, &mut covered, scope, Reach::Disk).await?;
-        let totals = journal_index::totals(&self.0, &environment, folder.as_str(), since).await;
-        let secrets = totals.map_err(unanswered)?.into_iter().map(|(path, total)| v1::SecretTotals {
+        let ((covered, totals), counted_from_ms) = count_from(&self.0, from_ms, count).await?;
+        let secrets = totals.into_iter().map(|(path, total)| v1::SecretTotals {
             path,
             read: total.read,
             changed: total.changed,
@@ -157,11 +168,18 @@ async fn was_deleted(services: &ServiceContext, environment: &EnvironmentName, f
     .await
 }
 
-/// The start of the time that is asked about, as far as requests are counted; and that, where it is another one.
-fn since(engine: &Engine, from_ms: u64) -> (Stamp, u64) {
+/// Runs `count` on the part of a period that is on this node's disk. Also returns the start of that part, or 0 if it is the whole period.
+async fn count_from<T, F: Future<Output = Reply<T>>>(
+    engine: &Engine,
+    from_ms: u64,
+    count: impl Fn(Stamp) -> F,
+) -> Reply<(T, u64)> {
     let asked = Stamp(from_ms.saturating_mul(1000));
-    let countable = journal_index::countable(engine, asked);
-    (countable, if countable > asked { countable.as_ms() } else { 0 })
+    let with_start = |start: Stamp| {
+        let counted = count(start);
+        async move { Ok((counted.await?, if start > asked { start.as_ms() } else { 0 })) }
+    };
+    journal_index::count_since(engine, asked, with_start).await
 }
 
 fn unanswered(why: Unanswered) -> Refused {

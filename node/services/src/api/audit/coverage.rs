@@ -159,16 +159,20 @@ struct TimeBounds {
 
 /// Exact for a record on this node's disk. An archived one is bounded by its segment, so that the backup store is not needed.
 async fn time_of(services: &ServiceContext, seq: u64) -> Reply<TimeBounds> {
-    let view = services.view();
-    if seq == 0 || seq > view.state.revision().0 {
+    if seq == 0 || seq > services.view().state.revision().0 {
         return Ok(TimeBounds::default());
     }
     if seq >= services.journal.first_seq() {
-        let Some(record) = services.read_journal(seq, 1).await?.into_iter().next() else { return Ok(TimeBounds::default()) };
-        let leaf = Leaf::decode(&record.leaf).map_err(|error| Refused::fault("read the journal", &error))?;
-        let stamp_ms = Stamp(leaf.stamp_us).as_ms();
-        return Ok(TimeBounds { earliest_ms: stamp_ms, latest_ms: stamp_ms });
+        let read = services.read_journal(seq, 1).await;
+        // It may have left the disk meanwhile.
+        if seq >= services.journal.first_seq() {
+            let Some(record) = read?.into_iter().next() else { return Ok(TimeBounds::default()) };
+            let leaf = Leaf::decode(&record.leaf).map_err(|error| Refused::fault("read the journal", &error))?;
+            let stamp_ms = Stamp(leaf.stamp_us).as_ms();
+            return Ok(TimeBounds { earliest_ms: stamp_ms, latest_ms: stamp_ms });
+        }
     }
+    let view = services.view();
     let archive = &view.state.areas().archive;
     let Some(segment) = archive.holding(Revision(seq)) else { return Ok(TimeBounds::default()) };
     let before = archive.holding(Revision(segment.first.0.saturating_sub(1)));

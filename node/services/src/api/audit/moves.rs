@@ -28,6 +28,18 @@ pub(super) struct Scope {
 
 /// Adds the moves into and out of the scope to the coverage.
 pub(super) async fn add(services: &ServiceContext, coverage: &mut v1::Coverage, scope: Scope, reach: Reach) -> Reply<()> {
+    loop {
+        let (first, before) = (services.journal.first_seq(), coverage.clone());
+        let added = add_once(services, coverage, &scope, reach).await;
+        if added.is_ok() || services.journal.first_seq() <= first {
+            return added;
+        }
+        // Archived records have left the disk during the search.
+        *coverage = before;
+    }
+}
+
+async fn add_once(services: &ServiceContext, coverage: &mut v1::Coverage, scope: &Scope, reach: Reach) -> Reply<()> {
     let wanted = Wanted {
         environment: scope.environment.clone(),
         operation: Some(Operation::SecretMove as u16),

@@ -28,7 +28,7 @@ impl AuditService {
         let (request, _, filter) = self.admit_search(call).await?;
         Ok(stream(|sender| async move {
             let (left, wrap) = (filter.limit, std::convert::identity);
-            Answer { request, left, looks_ahead: false, omitted: None, sender, wrap }.send_all(filter).await
+            Answer { request, left, looks_ahead: false, omitted: None, last_sent: None, sender, wrap }.send_all(filter).await
         }))
     }
 
@@ -41,7 +41,8 @@ impl AuditService {
             let mut covered = coverage::of_query(&services, &asked, request.head).await?;
             actor_gaps.into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
             let wrap = |record| v1::AuditSearchEvent { record: Some(record), coverage: None };
-            let mut answer = Answer { request, left: limit, looks_ahead: limit > 0, omitted: None, sender, wrap };
+            let mut answer =
+                Answer { request, left: limit, looks_ahead: limit > 0, omitted: None, last_sent: None, sender, wrap };
             answer.send_all(filter).await?;
             if let Some(next) = &answer.omitted {
                 coverage::add_gap(&mut covered, coverage::of_limit(limit, next, asked.oldest_first));
@@ -107,17 +108,35 @@ struct Answer<T> {
     looks_ahead: bool,
     /// That record.
     omitted: Option<v1::AuditRecord>,
+    /// The number of the record that was sent last.
+    last_sent: Option<u64>,
     sender: mpsc::Sender<Reply<T>>,
     wrap: fn(v1::AuditRecord) -> T,
 }
 
 impl<T> Answer<T> {
+    /// If records leave the disk before they are read, the search continues in the backup store.
     async fn send_all(&mut self, filter: Filter) -> Reply<()> {
+        loop {
+            let first = self.request.services.journal.first_seq();
+            let sent = self.send_rest(filter.clone()).await;
+            if sent.is_ok() || filter.is_of_unrestored() || self.request.services.journal.first_seq() <= first {
+                return sent;
+            }
+        }
+    }
+
+    async fn send_rest(&mut self, mut filter: Filter) -> Reply<()> {
         let (index, archive) = (self.request.services.index.clone(), self.request.services.archive.clone());
-        let (head, is_oldest_first) = (self.request.head, filter.is_oldest_first());
+        let (mut head, is_oldest_first) = (self.request.head, filter.is_oldest_first());
         if filter.is_of_unrestored() {
             let search = UnrestoredSearch::new(archive, Box::new(move |leaf| filter.matches(leaf)), is_oldest_first).await;
             return self.send_unrestored(search.map_err(|why| unreached(&why))?).await;
+        }
+        match self.last_sent {
+            Some(seq) if is_oldest_first => filter.start_at(seq + 1),
+            Some(seq) => head = seq - 1,
+            None => {}
         }
         let (search, past) = offloaded(move || filter.search(index, archive, head)).await?;
         if is_oldest_first {
@@ -166,13 +185,14 @@ impl<T> Answer<T> {
     }
 
     async fn send(&mut self, records: &[(u64, Bytes)], archived: bool) -> Reply<()> {
-        for (_, leaf) in records {
+        for (seq, leaf) in records {
             let record = v1::AuditRecord { archived, ..shown_with_name(&self.request.services, leaf)? };
             if self.left == 0 {
                 self.omitted = Some(record);
                 break;
             }
             self.left -= 1;
+            self.last_sent = Some(*seq);
             if self.sender.send(Ok((self.wrap)(record))).await.is_err() {
                 break;
             }

@@ -27,7 +27,6 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
     let command = Command::Audit { operation: caller.operation, subject: format!("what {reader} has read") };
     let asked = services.submit(&caller, message, Ok(command)).await?;
     let (state, since) = (&asked.view.state, Stamp(message.from_ms.saturating_mul(1000)));
-    let countable = journal_index::countable(&services.engine, since);
     let logins = people::logins(services, &caller, state, &message.seen_by, Reach::Archive).await?;
     let mut seen = BTreeSet::new();
     for login in &logins {
@@ -35,7 +34,7 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
         if message.offboarding {
             seen.extend(still_open(state, login, &known));
         } else {
-            let reads = journal_index::seen_by(&services.engine, login, countable).await;
+            let reads = journal_index::count_since(services, since, |start| journal_index::seen_by(services, login, start)).await;
             let reads = reads.map_err(|why| Refused::unavailable(why.to_string()))?;
             seen.extend(reads.into_iter().map(|read| (read.environment, read.secret, read.version)));
             seen.extend(still_current(state, &known));
@@ -45,7 +44,7 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
             caller.warn(format!("what {login} knows was not recorded as exposed: {why}"));
         }
     }
-    if message.from_ms > 0 && countable > since {
+    if message.from_ms > 0 && journal_index::countable(services, since) > since {
         caller.warn("that time is in the archived part of the audit log, so earlier reads are included too");
     }
     let covered = known_values::covered(services, &logins, message.from_ms).await?;
