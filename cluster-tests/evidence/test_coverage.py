@@ -192,7 +192,18 @@ class Archives(CoverageCase):
                 found = [record["seq"] for record in answer["records"]]
                 self.assertEqual(sorted(found), list(range(1, max(found) + 1)))
 
-        with ThreadPoolExecutor(6) as pool:
+        def repeat(command):
+            while not archiving.done():
+                self.sh(f"holdfast {command}")
+
+        self.write("rules", '{"rules": [{"environment": "staging", "path": "*", "capabilities": ["read"]}]}')
+        replays = [
+            f"audit access $APP/new --at {datetime.now(timezone.utc).isoformat()} --full-replay",
+            "policy simulate $APP rules --last 10000",
+            "policy review",
+            "detect replay",
+        ]
+        with ThreadPoolExecutor(10) as pool:
             archiving = pool.submit(self.archive, 200)
             jobs = [
                 pool.submit(ask, f"environments/development/readers/{self.app}/new", "readers"),
@@ -200,6 +211,7 @@ class Archives(CoverageCase):
                 pool.submit(ask, "audit/totals?environment=development", "secrets"),
                 pool.submit(search, "--oldest-first"),
                 pool.submit(search, ""),
+                *(pool.submit(repeat, command) for command in replays),
             ]
         for job in [archiving, *jobs]:
             job.result()

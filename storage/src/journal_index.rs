@@ -23,7 +23,7 @@ mod shelf;
 pub use counting::Times;
 pub use deed::{Deed, Subject, Wanted};
 pub use keeping::{IndexError, IndexKeeper};
-pub use search::Search;
+pub use search::{Page, Search};
 
 use crate::journal::{Journal, JournalError, JournalHead};
 use crate::segment::Owner;

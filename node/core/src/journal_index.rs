@@ -15,8 +15,6 @@ use storage::journal_index::{Deed, JournalIndex, Subject, Times, Wanted};
 
 /// How often it is told how far the index has come.
 const TELLING: Duration = Duration::from_secs(5);
-/// How often a count starts again because archived records have left the disk.
-const RECOUNTS_MAX: usize = 16;
 
 /// Somebody who has read a version of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -291,7 +289,7 @@ async fn counted<K: Ord + Send + 'static>(
         Ok::<_, Unanswered>((from, counted))
     })
     .await??;
-    // The index skips records that have left the disk meanwhile.
+    // Without a pin, records may have left the disk before the count began.
     check_held((engine.journal.first_seq(), from), since, &engine.view())?;
     Ok(counted)
 }
@@ -320,15 +318,9 @@ pub fn countable(engine: &Engine, since: Stamp) -> Stamp {
     archived.map_or(since, |last| since.max(Stamp(last.0 + 1)))
 }
 
-/// Runs `count` with the [`countable`] start of a period. If archived records leave the disk meanwhile, it runs again with the new start.
-pub async fn count_since<F: Future>(engine: &Engine, since: Stamp, count: impl Fn(Stamp) -> F) -> F::Output {
-    for _ in 0..RECOUNTS_MAX {
-        let first = engine.journal.first_seq();
-        let result = count(countable(engine, since)).await;
-        if engine.journal.first_seq() <= first {
-            return result;
-        }
-    }
+/// Runs `count` with the [`countable`] start of a period, whose records stay on the disk meanwhile.
+pub async fn count_since<F: Future>(engine: &Engine, since: Stamp, count: impl FnOnce(Stamp) -> F) -> F::Output {
+    let _pin = engine.journal_pins.pin().await;
     count(countable(engine, since)).await
 }
 

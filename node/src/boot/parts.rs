@@ -101,6 +101,7 @@ pub(super) fn open_door(
         sealing: local.sealing.clone(),
         values: opened.values.clone(),
         journal: opened.journal.clone(),
+        journal_pins: Default::default(),
         index: opened.index.index().clone(),
         backup: backups.tracker.clone(),
     });

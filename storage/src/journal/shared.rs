@@ -138,6 +138,14 @@ impl Shared {
 
     /// As [`block_with`](Shared::block_with). A landmark in the same segment spares reading all of that.
     pub(crate) fn block_near(&self, seq: u64, near: Option<&Landmark>) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
+        self.find_block(seq, near).map_err(|error| {
+            // A segment that was removed after the lookup is not damaged.
+            let first_seq = self.state.lock().head.first_seq;
+            if seq < first_seq { JournalError::NotKept { seq, first_seq } } else { error }
+        })
+    }
+
+    fn find_block(&self, seq: u64, near: Option<&Landmark>) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
         loop {
             let lookup = {
                 let state = self.state.lock();

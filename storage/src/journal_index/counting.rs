@@ -30,6 +30,21 @@ impl JournalIndex {
     /// # Errors
     /// When the journal does not read.
     pub fn first_since(&self, stamp_us: u64) -> Result<u64, JournalError> {
+        self.on_remaining_records(|| self.bisect(stamp_us))
+    }
+
+    /// Repeats a lookup that has failed because records were removed meanwhile.
+    fn on_remaining_records<T>(&self, lookup: impl Fn() -> Result<T, JournalError>) -> Result<T, JournalError> {
+        loop {
+            let first_seq = self.journal.first_seq();
+            let found = lookup();
+            if found.is_ok() || self.journal.first_seq() <= first_seq {
+                return found;
+            }
+        }
+    }
+
+    fn bisect(&self, stamp_us: u64) -> Result<u64, JournalError> {
         self.keep_up();
         let (resets, head) = self.journal.standing();
         let (mut low, mut high) = (head.first_seq, head.next_seq);
@@ -74,7 +89,7 @@ impl JournalIndex {
     /// As [`count`](JournalIndex::count), for exactly these records.
     ///
     /// # Errors
-    /// When the journal cannot be read.
+    /// When the journal cannot be read, or some of the records are removed from it during the count.
     pub fn count_within(
         &self,
         wanted: &Wanted,
@@ -94,7 +109,9 @@ impl JournalIndex {
                 self.count_start_of(wanted, number, part, &mut visit)?;
             }
         }
-        Ok(())
+        // The index omits removed records without an error.
+        let (seq, first_seq) = (records.start.max(head.first_seq), self.journal.first_seq());
+        if seq < first_seq.min(records.end) { Err(JournalError::NotKept { seq, first_seq }) } else { Ok(()) }
     }
 
     /// The index counts to the end of a chapter. If a later record matches too, the records themselves are read.
@@ -125,6 +142,10 @@ impl JournalIndex {
     /// # Errors
     /// When the journal does not read.
     pub fn last(&self, wanted: &[Wanted], from: u64) -> Result<Vec<Option<u64>>, JournalError> {
+        self.on_remaining_records(|| self.find_last(wanted, from))
+    }
+
+    fn find_last(&self, wanted: &[Wanted], from: u64) -> Result<Vec<Option<u64>>, JournalError> {
         let head = self.journal.head();
         let mut last = vec![None; wanted.len()];
         let mut sought: Vec<usize> = (0..wanted.len()).collect();

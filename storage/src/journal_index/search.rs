@@ -21,6 +21,14 @@ const RECORDS_IN_JOB: usize = 16;
 /// A record's number and its leaf.
 pub(super) type Found = (u64, Bytes);
 
+/// The result of one step of a search.
+pub enum Page {
+    /// The next matching records, which may be none.
+    Found(Vec<(u64, Bytes)>),
+    /// These records were removed from the journal before they were searched. The search continues without them.
+    Removed(Range<u64>),
+}
+
 /// A search that goes on where it was left.
 pub struct Search {
     index: Arc<JournalIndex>,
@@ -72,7 +80,7 @@ impl Search {
         Search { index, wanted, oldest_first, rest, held_from: head.first_seq, ahead: VecDeque::new(), stride: 1 }
     }
 
-    /// The first record that the journal held when the search began: what was wanted before it is not found.
+    /// Records before this one had left the journal before they could be searched.
     #[must_use]
     pub fn held_from(&self) -> u64 {
         self.held_from
@@ -87,8 +95,37 @@ impl Search {
     /// The next records that fit, at most so many; perhaps none yet. `None` at the end.
     ///
     /// # Errors
-    /// When the journal does not read.
+    /// When the journal cannot be read, or records were removed from it before they were searched.
     pub fn next(&mut self, most: usize) -> Result<Option<Vec<Found>>, JournalError> {
+        match self.next_page(most)? {
+            Some(Page::Removed(records)) => {
+                Err(JournalError::NotKept { seq: records.start, first_seq: self.index.journal.first_seq() })
+            }
+            Some(Page::Found(found)) => Ok(Some(found)),
+            None => Ok(None),
+        }
+    }
+
+    /// As [`next`](Search::next), for a caller who can search removed records elsewhere.
+    ///
+    /// # Errors
+    /// When the journal cannot be read.
+    pub fn next_page(&mut self, most: usize) -> Result<Option<Page>, JournalError> {
+        let unsearched = self.rest.clone();
+        let found = self.advance(most);
+        // The index omits removed records without an error.
+        let oldest_searched = if self.oldest_first || found.is_err() { unsearched.start } else { self.rest.end };
+        let first_seq = self.index.journal.first_seq();
+        if unsearched.is_empty() || oldest_searched >= first_seq {
+            return Ok(found?.map(Page::Found));
+        }
+        self.held_from = first_seq.min(unsearched.end);
+        self.rest = self.held_from..unsearched.end;
+        self.ahead.clear();
+        Ok(Some(Page::Removed(unsearched.start..self.held_from)))
+    }
+
+    fn advance(&mut self, most: usize) -> Result<Option<Vec<Found>>, JournalError> {
         if self.ahead.is_empty() {
             let Some(chapter) = self.chapters().next() else { return Ok(None) };
             self.look_ahead(most);

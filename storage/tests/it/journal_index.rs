@@ -1,5 +1,7 @@
 //! The index of the journal finds what a walk through all records finds, whatever has become of its rows or of the journal.
 
+mod removal;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

@@ -11,7 +11,7 @@ use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 use std::ops::Range;
 use std::sync::Arc;
-use storage::journal_index::Search;
+use storage::journal_index::{Page, Search};
 
 /// Most records of one page from the index.
 const PAGE_RECORDS: usize = 512;
@@ -43,10 +43,13 @@ impl SelectedRecords {
         if self.archived.is_empty() {
             self.archive.leave();
             let Some(mut search) = self.search.take() else { return Ok(None) };
-            let (found, search) = offloaded(move || Ok((search.next(PAGE_RECORDS)?, search))).await?;
-            let Some(found) = found else { return Ok(None) };
+            let (page, search) = offloaded(move || Ok((search.next_page(PAGE_RECORDS)?, search))).await?;
             self.search = Some(search);
-            leaves = found.into_iter().map(|(_, leaf)| leaf).collect();
+            match page {
+                Some(Page::Found(found)) => leaves = found.into_iter().map(|(_, leaf)| leaf).collect(),
+                Some(Page::Removed(records)) => (leaves, self.archived) = (Vec::new(), records),
+                None => return Ok(None),
+            }
         } else {
             let records = self.archive.around(self.archived.start).await.map_err(|why| unreached(&why))?;
             leaves = records.into_iter().filter(|one| self.archived.contains(&one.seq)).map(|one| one.leaf).collect();

@@ -178,6 +178,7 @@ impl Answer {
     async fn load(&mut self, baseline: Option<Baseline>) -> Reply<(Replay, Selection)> {
         let (index, view, target) = (self.services.index.clone(), self.done.view.clone(), self.query.target.clone());
         let from = self.baseline_seq + 1;
+        let _pin = self.services.journal_pins.pin().await;
         let (past, secrets) = offloaded(move || {
             let secrets = target.as_ref().map(|target| secrets_at(&index, &view.state, target, from));
             let mut secrets = secrets.transpose()?.unwrap_or_default();

@@ -44,6 +44,7 @@ impl PostureService {
             selection.person = Some((message.principal.clone(), logins));
         }
         let from_ms = view.state.stamp().as_ms().saturating_sub(selection.within_ms);
+        let _pin = self.0.services().journal_pins.pin().await;
         let covered = coverage::of_period(&services, from_ms, 0, Reach::Disk).await?;
         let reviewed = self.0.scan(move || review(&services, &view.state, &selection)).await??;
         Ok(v1::AccessReview { coverage: Some(covered), index: done.index, ..reviewed })

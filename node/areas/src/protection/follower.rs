@@ -120,6 +120,10 @@ impl Follower {
         let (mut findings, until) = (Vec::new(), last.min(self.next + PASS_RECORDS));
         match observe_held(engine, &mut self.detector, (&mut self.next, until), &mut findings) {
             Ok(first) => self.blind_until = self.blind_until.or(first.map(|first| first.plus_ms(BLIND_MS))),
+            Err(why) if self.next < engine.journal.first_seq() => {
+                tracing::warn!(why, from = self.next, "detection skips audit records that have left the disk");
+                self.next = engine.journal.first_seq();
+            }
             Err(why) => {
                 // Waiting for a repair would leave the newest records unexamined too.
                 tracing::warn!(why, from = self.next, to = until, "detection skips audit records that cannot be read");

@@ -82,7 +82,9 @@ impl Replay {
         while !progress.done {
             self.check_allowed()?;
             let mut archived = Vec::new();
+            let mut pin = Some(self.services.journal_pins.pin().await);
             if next <= last && next < self.services.journal.first_seq() {
+                drop(pin.take());
                 archived = archive.around(next).await.map_err(|why| Refused::Later(why.to_string()))?;
             } else {
                 archive.leave();
@@ -100,6 +102,7 @@ impl Replay {
                 Ok::<_, String>((detector, next, findings, first_at))
             });
             let passed = pass.await.map_err(|error| Refused::fault("replay the journal", &error))?;
+            drop(pin);
             let (findings, first_at);
             (detector, next, findings, first_at) = passed.map_err(|why| Refused::fault("read the journal", &why))?;
             if next == from && next <= last {

@@ -189,9 +189,11 @@ impl Mover {
         if !is_summarized || self.is_retained(first..next, state).await? {
             return Ok(false);
         }
+        let Some(removal) = self.archive.engine.journal_pins.lock_for_removal().await else { return Ok(false) };
+        let (is_gone, first_seq) = offloaded(move || Ok((journal.let_go_before(next)?, journal.first_seq()))).await?;
+        drop(removal);
         let is_gone = offloaded(move || {
-            let is_gone = journal.let_go_before(next)?;
-            if let Err(error) = index.forget_before(journal.first_seq()) {
+            if let Err(error) = index.forget_before(first_seq) {
                 tracing::warn!(%error, "archived records could not be removed from the journal index");
             }
             Ok(is_gone)

@@ -32,12 +32,18 @@ impl PastSearch {
         PastSearch { archive, reader, wanted, rest: range, stamps_us, oldest_first }
     }
 
+    /// Adds newer records, which have left the disk since the search began.
+    pub fn extend(&mut self, records: Range<u64>) {
+        self.rest = if self.rest.is_empty() { records } else { self.rest.start..records.end };
+    }
+
     /// The next records that fit, at most so many; perhaps none yet. `None` at the end.
     ///
     /// # Errors
     /// When some of the records that are to be looked at cannot be read.
     pub async fn next(&mut self, most: usize) -> Result<Option<Vec<(u64, Bytes)>>, Unreached> {
         if self.rest.is_empty() {
+            self.reader.leave();
             return Ok(None);
         }
         let next = if self.oldest_first { self.rest.start } else { self.rest.end - 1 };

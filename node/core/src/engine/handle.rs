@@ -2,7 +2,7 @@
 
 use super::backup_tracker::BackupTracker;
 use super::proposer::Decided;
-use super::{Conduit, Lost, Sealing, Values, View};
+use super::{Conduit, JournalPins, Lost, Sealing, Values, View};
 use node_domain::{Ask, Command};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +17,7 @@ pub struct Engine {
     pub sealing: Arc<Sealing>,
     pub values: Arc<Values>,
     pub journal: Journal,
+    pub journal_pins: JournalPins,
     pub index: Arc<JournalIndex>,
     pub backup: Arc<BackupTracker>,
 }

@@ -14,6 +14,7 @@ pub mod forward;
 mod handle;
 pub mod materializer;
 mod payload_buffer;
+mod pins;
 pub mod proposer;
 mod role;
 pub mod rules;
@@ -27,6 +28,7 @@ pub(crate) mod view;
 
 pub use conduit::{Conduit, Lost};
 pub use handle::Engine;
+pub use pins::JournalPins;
 pub use role::NotLive;
 pub use sealing::Sealing;
 pub(crate) use values::Values;

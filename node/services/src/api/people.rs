@@ -14,7 +14,7 @@ use node_domain::{Command, Rejection, State};
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use storage::journal_index::{Search, Wanted};
+use storage::journal_index::{Page, Search, Wanted};
 use tokio::time::Instant;
 
 /// How long the archive is searched for a name. It has no index, and a mistyped name must not read years of records.
@@ -94,8 +94,8 @@ pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, rea
     let (index, on_disk) = (services.index.clone(), wanted.clone());
     let held = offloaded(move || {
         let mut search = Search::new(index, on_disk, 1..u64::MAX, false);
-        while let Some(found) = search.next(1)? {
-            if !found.is_empty() {
+        while let Some(page) = search.next_page(1)? {
+            if matches!(page, Page::Found(found) if !found.is_empty()) {
                 return Ok((true, search.held_from()));
             }
         }

@@ -26,6 +26,7 @@ pub(crate) async fn run(door: &ServiceContext, mut replay: Replay, to_seq: u64, 
         return Err(Refused::invalid_argument(format!("at most {} records are replayed at once", limits::REPLAYED_RECORDS_MAX)));
     }
     let first_wanted = (to_seq + 1).saturating_sub(wanted as u64);
+    let _pin = door.journal_pins.pin().await;
     let from_seq = first_wanted.max(door.journal.first_seq());
     let mut next = from_seq;
     while next <= to_seq {

@@ -63,10 +63,12 @@ impl<'a> Usage<'a> {
         if timelines.iter().any(|timeline| timeline.since >= self.since) {
             return Err(RESTORED);
         }
-        let (first, from) = (self.engine.journal.first_seq(), index.first_since(self.since.0).map_err(unreadable)?);
-        if from <= first && first > 1 {
-            return Err(TOO_SHORT);
-        }
+        let from = index.first_since(self.since.0).map_err(unreadable)?;
+        let check_on_disk = || {
+            let first = self.engine.journal.first_seq();
+            if from <= first && first > 1 { Err(TOO_SHORT) } else { Ok(()) }
+        };
+        check_on_disk()?;
         let mut used = Used { secrets: HashSet::new(), tokens: HashSet::new() };
         let counted = index.count(&Wanted::default(), from, |deed, _| {
             if deed.operation == Operation::SecretRead as u16 && deed.outcome == Outcome::Done {
@@ -76,6 +78,8 @@ impl<'a> Usage<'a> {
                 used.tokens.insert(Accessor(deed.accessor));
             }
         });
+        // The start of the period may have been archived meanwhile.
+        check_on_disk()?;
         counted.map_err(unreadable)?;
         used.tokens.extend(state.areas().leases.all().map(|lease| lease.beginning.token));
         let active = state.tokens().filter(|token| token.created >= self.since || used.tokens.contains(&token.accessor));

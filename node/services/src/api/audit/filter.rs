@@ -16,7 +16,6 @@ const LIMIT_DEFAULT: usize = 1000;
 const OUTCOMES: [Outcome; 4] = [Outcome::Done, Outcome::Denied, Outcome::Refused, Outcome::Violation];
 
 /// A query, parsed.
-#[derive(Clone)]
 pub(super) struct Filter {
     asked: v1::QueryRequest,
     /// One for each actor.
@@ -60,11 +59,6 @@ impl Filter {
     pub(super) fn set_actors(&mut self, logins: &Logins) {
         let Some(wanted) = self.wanted.first().filter(|_| !logins.is_empty()).cloned() else { return };
         self.wanted = logins.iter().map(|login| Wanted { actor: Some(login.to_string()), ..wanted.clone() }).collect();
-    }
-
-    /// Leaves out the records before this one.
-    pub(super) fn start_at(&mut self, seq: u64) {
-        self.asked.from_seq = seq;
     }
 
     /// Whether the oldest records come first.

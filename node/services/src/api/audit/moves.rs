@@ -13,7 +13,7 @@ use node_domain::operation::Operation;
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
-use storage::journal_index::{Search, Subject, Wanted};
+use storage::journal_index::{Page, Search, Subject, Wanted};
 
 /// Most moves that one answer names.
 const LISTED_MAX: usize = 10;
@@ -28,18 +28,6 @@ pub(super) struct Scope {
 
 /// Adds the moves into and out of the scope to the coverage.
 pub(super) async fn add(services: &ServiceContext, coverage: &mut v1::Coverage, scope: Scope, reach: Reach) -> Reply<()> {
-    loop {
-        let (first, before) = (services.journal.first_seq(), coverage.clone());
-        let added = add_once(services, coverage, &scope, reach).await;
-        if added.is_ok() || services.journal.first_seq() <= first {
-            return added;
-        }
-        // Archived records have left the disk during the search.
-        *coverage = before;
-    }
-}
-
-async fn add_once(services: &ServiceContext, coverage: &mut v1::Coverage, scope: &Scope, reach: Reach) -> Reply<()> {
     let wanted = Wanted {
         environment: scope.environment.clone(),
         operation: Some(Operation::SecretMove as u16),
@@ -52,15 +40,17 @@ async fn add_once(services: &ServiceContext, coverage: &mut v1::Coverage, scope:
     let end = view.state.revision().0 + 1;
     let mut search =
         offloaded(move || index.first_since(from_us).map(|start| Search::new(index, on_disk, start..end, false))).await?;
-    let archived = services.archive.first_seq()..search.held_from();
     loop {
-        let found;
-        (search, found) = offloaded(move || search.next(READ_RECORDS).map(|found| (search, found))).await?;
-        let Some(records) = found else { break };
-        if !scope.add_all(coverage, &records)? {
+        let page;
+        (search, page) = offloaded(move || search.next_page(READ_RECORDS).map(|page| (search, page))).await?;
+        let Some(page) = page else { break };
+        if let Page::Found(records) = page
+            && !scope.add_all(coverage, &records)?
+        {
             return Ok(());
         }
     }
+    let (view, archived) = (services.view(), services.archive.first_seq()..search.held_from());
     if reach == Reach::Disk || archived.is_empty() {
         return Ok(());
     }

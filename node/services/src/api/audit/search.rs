@@ -15,7 +15,7 @@ use node_domain::Rejection;
 use node_domain::operation::Operation;
 use proto::v1;
 use std::sync::Arc;
-use storage::journal_index::Search;
+use storage::journal_index::Page;
 use tokio::sync::mpsc;
 
 /// The actor of a request without a valid token.
@@ -28,7 +28,7 @@ impl AuditService {
         let (request, _, filter) = self.admit_search(call).await?;
         Ok(stream(|sender| async move {
             let (left, wrap) = (filter.limit, std::convert::identity);
-            Answer { request, left, looks_ahead: false, omitted: None, last_sent: None, sender, wrap }.send_all(filter).await
+            Answer { request, left, looks_ahead: false, omitted: None, sender, wrap }.send_all(filter).await
         }))
     }
 
@@ -41,8 +41,7 @@ impl AuditService {
             let mut covered = coverage::of_query(&services, &asked, request.head).await?;
             actor_gaps.into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
             let wrap = |record| v1::AuditSearchEvent { record: Some(record), coverage: None };
-            let mut answer =
-                Answer { request, left: limit, looks_ahead: limit > 0, omitted: None, last_sent: None, sender, wrap };
+            let mut answer = Answer { request, left: limit, looks_ahead: limit > 0, omitted: None, sender, wrap };
             answer.send_all(filter).await?;
             if let Some(next) = &answer.omitted {
                 coverage::add_gap(&mut covered, coverage::of_limit(limit, next, asked.oldest_first));
@@ -108,43 +107,31 @@ struct Answer<T> {
     looks_ahead: bool,
     /// That record.
     omitted: Option<v1::AuditRecord>,
-    /// The number of the record that was sent last.
-    last_sent: Option<u64>,
     sender: mpsc::Sender<Reply<T>>,
     wrap: fn(v1::AuditRecord) -> T,
 }
 
 impl<T> Answer<T> {
-    /// If records leave the disk before they are read, the search continues in the backup store.
     async fn send_all(&mut self, filter: Filter) -> Reply<()> {
-        loop {
-            let first = self.request.services.journal.first_seq();
-            let sent = self.send_rest(filter.clone()).await;
-            if sent.is_ok() || filter.is_of_unrestored() || self.request.services.journal.first_seq() <= first {
-                return sent;
-            }
-        }
-    }
-
-    async fn send_rest(&mut self, mut filter: Filter) -> Reply<()> {
         let (index, archive) = (self.request.services.index.clone(), self.request.services.archive.clone());
-        let (mut head, is_oldest_first) = (self.request.head, filter.is_oldest_first());
+        let (head, is_oldest_first) = (self.request.head, filter.is_oldest_first());
         if filter.is_of_unrestored() {
             let search = UnrestoredSearch::new(archive, Box::new(move |leaf| filter.matches(leaf)), is_oldest_first).await;
             return self.send_unrestored(search.map_err(|why| unreached(&why))?).await;
         }
-        match self.last_sent {
-            Some(seq) if is_oldest_first => filter.start_at(seq + 1),
-            Some(seq) => head = seq - 1,
-            None => {}
-        }
-        let (search, past) = offloaded(move || filter.search(index, archive, head)).await?;
-        if is_oldest_first {
-            self.send_archived(past).await?;
-            self.send_held(search).await
-        } else {
-            self.send_held(search).await?;
-            self.send_archived(past).await
+        let (mut search, mut past) = offloaded(move || filter.search(index, archive, head)).await?;
+        loop {
+            if is_oldest_first {
+                self.send_archived(&mut past).await?;
+            }
+            let Some(most) = self.wanted()? else { return Ok(()) };
+            let page;
+            (search, page) = offloaded(move || search.next_page(most).map(|page| (search, page))).await?;
+            match page {
+                Some(Page::Found(records)) => self.send(&records, false).await?,
+                Some(Page::Removed(records)) => past.extend(records),
+                None => return self.send_archived(&mut past).await,
+            }
         }
     }
 
@@ -158,17 +145,7 @@ impl<T> Answer<T> {
         Ok(Some(wanted.min(READ_RECORDS)))
     }
 
-    async fn send_held(&mut self, mut search: Search) -> Reply<()> {
-        while let Some(most) = self.wanted()? {
-            let found;
-            (search, found) = offloaded(move || search.next(most).map(|found| (search, found))).await?;
-            let Some(records) = found else { break };
-            self.send(&records, false).await?;
-        }
-        Ok(())
-    }
-
-    async fn send_archived(&mut self, mut search: PastSearch) -> Reply<()> {
+    async fn send_archived(&mut self, search: &mut PastSearch) -> Reply<()> {
         while let Some(most) = self.wanted()? {
             let Some(records) = search.next(most).await.map_err(|why| unreached(&why))? else { break };
             self.send(&records, true).await?;
@@ -185,14 +162,13 @@ impl<T> Answer<T> {
     }
 
     async fn send(&mut self, records: &[(u64, Bytes)], archived: bool) -> Reply<()> {
-        for (seq, leaf) in records {
+        for (_, leaf) in records {
             let record = v1::AuditRecord { archived, ..shown_with_name(&self.request.services, leaf)? };
             if self.left == 0 {
                 self.omitted = Some(record);
                 break;
             }
             self.left -= 1;
-            self.last_sent = Some(*seq);
             if self.sender.send(Ok((self.wrap)(record))).await.is_err() {
                 break;
             }

@@ -14,7 +14,7 @@ use node_domain::{Event, State};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 use std::collections::HashMap;
-use storage::journal_index::{Search, Wanted};
+use storage::journal_index::{Page, Search, Wanted};
 
 const RECORDS_AT_ONCE: usize = 256;
 
@@ -45,15 +45,19 @@ pub(super) async fn mark(
     let mut search = Search::new(door.index.clone(), wanted.clone(), first..end, true);
     let archived = first.max(door.archive.first_seq())..search.held_from().min(end);
     let mut past = PastSearch::new(door.archive.clone(), vec![wanted], (archived, 0..u64::MAX), true);
+    loop {
+        let page;
+        (search, page) = offloaded(move || search.next_page(RECORDS_AT_ONCE).map(|page| (search, page))).await?;
+        match page {
+            Some(Page::Found(records)) => mark_recorded(&records, &mut pruned)?,
+            Some(Page::Removed(records)) => past.extend(records),
+            None => break,
+        }
+    }
     while let Some(records) = past.next(RECORDS_AT_ONCE).await.map_err(|why| Refused::unavailable(why.to_string()))? {
         mark_recorded(&records, &mut pruned)?;
     }
-    loop {
-        let found;
-        (search, found) = offloaded(move || search.next(RECORDS_AT_ONCE).map(|found| (search, found))).await?;
-        let Some(records) = found else { return Ok(()) };
-        mark_recorded(&records, &mut pruned)?;
-    }
+    Ok(())
 }
 
 fn mark_recorded(records: &[(u64, Bytes)], changes: &mut HashMap<ValueKey, &mut Change>) -> Result<(), Refused> {

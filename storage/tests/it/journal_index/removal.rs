@@ -1,0 +1,56 @@
+//! Records that are removed during a search or a count are never omitted silently.
+
+use super::{CHAPTER, World};
+use storage::journal::JournalError;
+use storage::journal_index::{Page, Search, Wanted};
+
+fn indexed(seed: u64) -> World {
+    let mut world = World::new(seed);
+    // A segment ends only between two writes.
+    for _ in 0..CHAPTER {
+        world.append(8);
+        world.journal.sync_blocking().unwrap();
+    }
+    world.work();
+    world
+}
+
+#[test]
+fn each_matching_record_is_found_once_or_reported_as_removed() {
+    let mut removals = [0, 0];
+    for seed in 0..12 {
+        let (world, oldest_first) = (indexed(seed), seed % 2 == 0);
+        let wanted = Wanted { actor: Some("ana".to_owned()), ..Wanted::default() };
+        let fits = |seq: &u64| wanted.fits(&super::Leaf::decode(&world.leaves[seq]).unwrap());
+        let (mut search, mut seen) = (Search::new(world.index.clone(), wanted.clone(), 1..u64::MAX, oldest_first), Vec::new());
+        while let Some(page) = search.next_page(5).unwrap() {
+            match page {
+                Page::Found(found) => {
+                    seen.extend(found.iter().map(|(seq, _)| *seq));
+                    (0..world.chance.below(3)).for_each(|_| _ = world.journal.let_go_before(6 * CHAPTER).unwrap());
+                    world.work();
+                }
+                Page::Removed(records) => {
+                    assert!(records.end == search.held_from() && records.end <= world.journal.first_seq());
+                    seen.extend(records.filter(fits));
+                    removals[usize::from(oldest_first)] += 1;
+                }
+            }
+        }
+        seen.sort_unstable();
+        assert_eq!(seen, world.leaves.keys().copied().filter(fits).collect::<Vec<_>>(), "seed {seed}");
+    }
+    assert!(!removals.contains(&0), "{removals:?}");
+}
+
+#[test]
+fn a_caller_who_does_not_handle_removed_records_gets_an_error() {
+    let world = indexed(1);
+    let mut search = Search::new(world.index.clone(), Wanted::default(), 1..u64::MAX, true);
+    let remove_before = |seq| while world.journal.let_go_before(seq).unwrap() {};
+    let count = |from, removed| world.index.count(&Wanted::default(), from, |_, _| remove_before(removed));
+    count(3 * CHAPTER, 3 * CHAPTER).unwrap();
+    world.work();
+    assert!(matches!(search.next(5), Err(JournalError::NotKept { seq: 1, .. })));
+    assert!(matches!(count(3 * CHAPTER, 7 * CHAPTER), Err(JournalError::NotKept { .. })));
+}
