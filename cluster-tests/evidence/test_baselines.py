@@ -48,12 +48,15 @@ class Baselines(Case):
         history.try_everything()
         self.sh("""set -e
             holdfast secret move old new; holdfast secret destroy key -e gone --all --yes
-            holdfast env delete gone --yes; holdfast env create gone""")
+            holdfast env delete gone --yes; holdfast env create gone; holdfast put old --generate 32""")
         times.append(self.archive())
-        paths = ["production:app/a", "vault:kv/team/db", "development:new", "gone:key"]
+        paths = ["production:app/a", "vault:kv/team/db", "development:new", "development:old", "gone:key"]
         for question in ["inventory", *(f"access {path}" for path in paths)]:
             for when in [f"--since {times[0]} --until {times[1]}", f"--at {times[1]}"]:
                 self.assertEqual(self.ask(f"{question} {when}"), self.ask(f"{question} {when} --full-replay"), question)
+        for path in ["development:old", "gone:key"]:
+            _, coverage = self.ask(f"access {path} --at {times[0]} --full-replay")
+            self.assertNotIn("no secret had this path", str(coverage), path)
 
         recent = f"access production:app/a --at {times[1]}"
         expected, oldest = self.ask(recent), min(self.backups.glob("journal/*.segment"))

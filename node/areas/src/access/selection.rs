@@ -18,10 +18,10 @@ const AUTH_MOUNTS: &str = "logins/";
 pub(super) struct Selection(pub(super) Vec<Wanted>);
 
 impl Selection {
-    /// `secrets` are those of the path in question.
-    pub(super) fn new(secrets: &BTreeSet<u64>) -> Selection {
+    /// `secrets` are those of the path in question. Changes at that path are selected too: [`secrets_at`] does not search the archive.
+    pub(super) fn new(secrets: &BTreeSet<u64>, target: Option<&Target>) -> Selection {
         let of_path = secrets.iter().map(|id| Wanted { secret: Some(*id), ..Wanted::default() });
-        Selection::with_changes_of(of_path.chain([settings(AUTH_MOUNTS), settings(MOUNTS)]))
+        Selection::with_changes_of(of_path.chain(target.map(at_path)).chain([settings(AUTH_MOUNTS), settings(MOUNTS)]))
     }
 
     /// What any later question may need.
@@ -54,6 +54,11 @@ fn settings(folder: &str) -> Wanted {
     Wanted { environment: Some(HOME.to_owned()), subject: Some(Subject::Begins(folder.to_owned())), ..Wanted::default() }
 }
 
+fn at_path(target: &Target) -> Wanted {
+    let (environment, subject) = (Some(target.environment.to_string()), Some(Subject::Is(target.path.to_string())));
+    Wanted { environment, subject, ..Wanted::default() }
+}
+
 /// The secret that has the path now, those that were moved away from it, and those of a deleted environment, which were destroyed there.
 /// Records before `from` are not searched.
 pub(super) fn secrets_at(
@@ -66,12 +71,7 @@ pub(super) fn secrets_at(
     let mut ids: BTreeSet<u64> =
         target.secret(present).map(|secret| secret.id.0).into_iter().chain(left.map(|left| left.secret.0)).collect();
     for operation in [Operation::SecretMove, Operation::SecretDestroy] {
-        let wanted = Wanted {
-            operation: Some(operation as u16),
-            environment: Some(target.environment.to_string()),
-            subject: Some(Subject::Is(target.path.to_string())),
-            ..Wanted::default()
-        };
+        let wanted = Wanted { operation: Some(operation as u16), ..at_path(target) };
         index.count(&wanted, from, |deed, _| ids.extend(Some(deed.secret).filter(|id| *id > 0)))?;
     }
     Ok(ids)

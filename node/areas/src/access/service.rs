@@ -196,7 +196,7 @@ impl Answer {
         if let Some((_, text)) = misfits.into_iter().find(|(secret, _)| *secret == ALL_ANSWERS || secrets.contains(secret)) {
             replay.add_gap("replay", text);
         }
-        Ok((replay, Selection::new(&secrets)))
+        Ok((replay, Selection::new(&secrets, self.query.target.as_ref())))
     }
 
     /// The record after the last that has to be read.
