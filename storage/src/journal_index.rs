@@ -213,6 +213,10 @@ impl JournalIndex {
 
     /// Rows of a chapter are not what they should be: it is read from the journal until it is built anew.
     fn distrust(&self, number: u64, why: &str) {
+        if number < self.journal.first_seq() / self.chapter_records {
+            // Its rows were removed together with its records.
+            return;
+        }
         tracing::error!(chapter = number, why, "the journal index is damaged; rebuilding the damaged part");
         self.shelf.lock().distrust(number);
     }

@@ -152,8 +152,8 @@ impl JournalIndex {
     /// Writes a chapter that waits, or goes on with one that is missing; whether there was one.
     fn build(&self, building: &mut Building) -> Result<bool, IndexError> {
         let database = self.database()?;
-        let (resets, _) = self.journal.standing();
-        let waiting = self.shelf.lock().next_waiting(resets);
+        let (resets, head) = self.journal.standing();
+        let waiting = self.shelf.lock().next_waiting(resets, head.first_seq);
         if let Some(gathered) = waiting {
             self.write(building, &database, &gathered, resets)?;
             return Ok(true);
@@ -326,6 +326,8 @@ impl JournalIndex {
         let why = match stored.digest() {
             Ok(stored) if stored == digest => return Ok(true),
             Ok(_) => "the index does not match the journal".to_owned(),
+            // Its rows were removed together with its records.
+            Err(_) if span.start < self.journal.first_seq() => return Ok(true),
             Err(why) => why,
         };
         self.distrust(number, &why);

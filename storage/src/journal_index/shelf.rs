@@ -84,9 +84,10 @@ impl Shelf {
         }
     }
 
-    /// The chapter that is to be written first.
-    pub(super) fn next_waiting(&mut self, resets: u64) -> Option<Arc<Gathered>> {
+    /// The chapter that is to be written first. One that has lost records before `first_seq` must be built again instead.
+    pub(super) fn next_waiting(&mut self, resets: u64, first_seq: u64) -> Option<Arc<Gathered>> {
         self.turn_to(resets);
+        self.waiting.retain(|_, gathered| gathered.span.start >= first_seq);
         self.waiting.first_key_value().map(|(_, gathered)| gathered.clone())
     }
 

@@ -25,6 +25,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 const RETRY: Backoff = Backoff::from_millis(10_000, 3_600_000);
 /// How long the log may take to hear of a segment.
 const TELLING: Duration = Duration::from_secs(30);
+/// How long a removal first waits for running counts. It doubles after each timeout, so that overlapping counts cannot stop archiving.
+const PIN_WAIT: Duration = Duration::from_secs(1);
 
 /// What one node knows while it works.
 struct Mover {
@@ -34,6 +36,7 @@ struct Mover {
     next: Option<(u64, Stamp)>,
     /// Up to this record the store was seen to hold what this node has.
     compared: u64,
+    pin_wait: Duration,
 }
 
 /// Moves what is old, for as long as the node runs. Without a time after which records leave, or without a store, nothing ever does.
@@ -41,7 +44,7 @@ pub async fn keep_moving(archive: Arc<Archive>, replica: Replica) {
     if !archive.is_wanted() || !archive.has_place() {
         return;
     }
-    let mut mover = Mover { archive, replica, next: None, compared: 0 };
+    let mut mover = Mover { archive, replica, next: None, compared: 0, pin_wait: PIN_WAIT };
     let mut backoff = RETRY;
     loop {
         let moved = mover.work().await;
@@ -189,7 +192,12 @@ impl Mover {
         if !is_summarized || self.is_retained(first..next, state).await? {
             return Ok(false);
         }
-        let Some(removal) = self.archive.engine.journal_pins.lock_for_removal().await else { return Ok(false) };
+        let Some(removal) = self.archive.engine.journal_pins.lock_for_removal(self.pin_wait).await else {
+            tracing::info!(first, "archived audit records stay on this node's disk until running queries have finished");
+            self.pin_wait *= 2;
+            return Ok(false);
+        };
+        self.pin_wait = PIN_WAIT;
         let (is_gone, first_seq) = offloaded(move || Ok((journal.let_go_before(next)?, journal.first_seq()))).await?;
         drop(removal);
         let is_gone = offloaded(move || {

@@ -3,22 +3,19 @@
 use std::time::Duration;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-/// How long a removal waits for pins. New pins wait behind it, so that overlapping counts do not postpone it forever.
-const REMOVAL_WAIT: Duration = Duration::from_secs(2);
-
 /// Excludes the removal of journal segments during work that needs a fixed first record.
 #[derive(Default)]
 pub struct JournalPins(RwLock<()>);
 
 impl JournalPins {
-    /// No segment is removed until the guard is dropped. Do not hold it while waiting for a client or the backup store.
+    /// No segment is removed until the guard is dropped. It may be held across `.await`, but not to wait for a client or a store.
     pub async fn pin(&self) -> RwLockReadGuard<'_, ()> {
         self.0.read().await
     }
 
-    /// Permits the removal of a segment. `None` if the journal stays pinned.
-    pub(crate) async fn lock_for_removal(&self) -> Option<RwLockWriteGuard<'_, ()>> {
-        tokio::time::timeout(REMOVAL_WAIT, self.0.write()).await.ok()
+    /// Permits the removal of a segment. `None` if the journal stays pinned for `wait`. New pins queue behind this call.
+    pub(crate) async fn lock_for_removal(&self, wait: Duration) -> Option<RwLockWriteGuard<'_, ()>> {
+        tokio::time::timeout(wait, self.0.write()).await.ok()
     }
 }
 
@@ -26,13 +23,13 @@ impl JournalPins {
 mod tests {
     use super::*;
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_removal_gives_way_to_a_long_count_and_does_not_deadlock_a_nested_one() {
-        let pins = JournalPins::default();
+        let (pins, wait) = (JournalPins::default(), Duration::from_secs(1));
         let outer = pins.pin().await;
-        let (removal, nested) = tokio::join!(pins.lock_for_removal(), pins.pin());
+        let (removal, nested) = tokio::join!(pins.lock_for_removal(wait), pins.pin());
         assert!(removal.is_none());
         drop((outer, nested));
-        assert!(pins.lock_for_removal().await.is_some());
+        assert!(pins.lock_for_removal(wait).await.is_some());
     }
 }

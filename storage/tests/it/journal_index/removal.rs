@@ -4,13 +4,17 @@ use super::{CHAPTER, World};
 use storage::journal::JournalError;
 use storage::journal_index::{Page, Search, Wanted};
 
-fn indexed(seed: u64) -> World {
-    let mut world = World::new(seed);
-    // A segment ends only between two writes.
-    for _ in 0..CHAPTER {
-        world.append(8);
+/// A segment ends only between two writes.
+fn append_in_segments(world: &mut World, records: u64) {
+    for _ in 0..records / 4 {
+        world.append(4);
         world.journal.sync_blocking().unwrap();
     }
+}
+
+fn indexed(seed: u64) -> World {
+    let mut world = World::new(seed);
+    append_in_segments(&mut world, 8 * CHAPTER);
     world.work();
     world
 }
@@ -27,7 +31,7 @@ fn each_matching_record_is_found_once_or_reported_as_removed() {
             match page {
                 Page::Found(found) => {
                     seen.extend(found.iter().map(|(seq, _)| *seq));
-                    (0..world.chance.below(3)).for_each(|_| _ = world.journal.let_go_before(6 * CHAPTER).unwrap());
+                    (0..world.chance.below(5)).for_each(|_| _ = world.journal.let_go_before(6 * CHAPTER).unwrap());
                     world.work();
                 }
                 Page::Removed(records) => {
@@ -53,4 +57,18 @@ fn a_caller_who_does_not_handle_removed_records_gets_an_error() {
     world.work();
     assert!(matches!(search.next(5), Err(JournalError::NotKept { seq: 1, .. })));
     assert!(matches!(count(3 * CHAPTER, 7 * CHAPTER), Err(JournalError::NotKept { .. })));
+}
+
+#[test]
+fn a_chapter_that_loses_records_before_it_is_stored_does_not_stop_indexing() {
+    let mut world = indexed(2);
+    for _ in 0..3 {
+        append_in_segments(&mut world, CHAPTER);
+        // A query indexes the newest records, but stores nothing.
+        world.index.count(&Wanted::default(), 1, |_, _| {}).unwrap();
+    }
+    while world.journal.let_go_before(10 * CHAPTER).unwrap() {}
+    assert!(world.journal.first_seq() > 8 * CHAPTER);
+    world.work();
+    assert!(world.index.stored().contains(&10));
 }

@@ -21,6 +21,8 @@ impl Scrub {
         for span in records.journal.spans() {
             let verified = match self.read(|disk| records.journal.check_by(span.segment, disk)) {
                 Ok(checked) => Some(checked.next_seq),
+                // A segment that was archived meanwhile needs no check.
+                Err(_) if span.first_seq < records.journal.first_seq() => continue,
                 Err(error) => {
                     self.unless_stopping()?;
                     self.mend_segment(&span, &error)?
@@ -45,7 +47,6 @@ impl Scrub {
         let is_lost = error.damaged().is_some()
             || matches!(error, JournalError::Segment(SegmentError::Io { source, .. }) if is_loss(source));
         if !is_held || !is_lost {
-            // A segment that was archived meanwhile needs no check.
             if is_held {
                 self.skip("a journal segment", error);
             }

@@ -2,6 +2,7 @@
 
 use super::{Ended, Scrub};
 use node_domain::repair::RepairPart;
+use storage::journal::JournalError;
 use storage::journal_index::IndexError;
 
 /// About what the records of one chapter have, in the journal.
@@ -15,7 +16,8 @@ impl Scrub {
         for number in index.stored() {
             self.keep_pace(CHAPTER_BYTES)?;
             match index.check(number) {
-                Ok(true) => {}
+                // Records that were archived meanwhile need no check.
+                Ok(true) | Err(IndexError::Journal(JournalError::NotKept { .. })) => {}
                 Ok(false) => {
                     self.found(RepairPart::Database, format!("part {number} of the journal index was damaged"));
                     let built =
