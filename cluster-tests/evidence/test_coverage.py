@@ -226,3 +226,41 @@ class Archives(CoverageCase):
         self.assertNotIn("nobody", self.remarks("secret readers $APP/new"))
         self.assertEqual(self.gaps("audit query --operation secret.read"), [])
         self.assertEqual(self.gaps("audit query --operation secret.read --subject $APP/new"), ["move"])
+
+    def test_a_large_answer_is_complete_after_its_reader_has_paused(self):
+        self.put("new", "x")
+        self.archive(200)
+        # A node closes a connection that has not answered its ping after 40 seconds.
+        query = "env -u HOLDFAST_ENV holdfast audit query --format jsonl --detail --oldest-first --to-seq 200"
+        lines = self.sh(f"set -o pipefail; {query} | (read -r first; sleep 45; cat)").splitlines()
+        self.assertEqual([json.loads(line)["seq"] for line in lines], list(range(2, 201)))
+
+
+class UnequalSegments(CoverageCase):
+    def start_cluster(self):
+        cluster = ConfiguredCluster(3, "journal.keep_ms=1", "storage.segment_bytes=400000")
+        self.addCleanup(cluster.kill, *cluster.ids)
+        return cluster
+
+    def test_a_count_has_every_read_after_its_gap(self):
+        cluster = self.cluster
+        follower = min(set(cluster.ids) - {cluster.leader()})
+        cluster.kill(follower)
+        cluster.settings[-1] = "storage.segment_bytes=262144"
+        cluster.start()
+        cluster.wait()
+        self.put("key", "x")
+        ask = f"holdfast --addr https://{cluster.address(follower)}"
+
+        def counts_from_inside_a_segment():
+            for _ in range(3):
+                custom = {f"key{number}": os.urandom(250).hex() for number in range(60)}
+                self.http("POST", f"/v1/development/metadata/{self.app}/key", {"custom_metadata": custom})
+                self.http("GET", f"/v1/development/data/{self.app}/key")
+            answer = self.json(f"{ask} secret readers $APP/key")
+            start = max((gap["seq"] for gap in answer["coverage"]["gaps"]), default=1)
+            reads = self.json(f"{ask} audit query --operation secret.read --limit 1000")["records"]
+            self.assertEqual(sum(reader["count"] for reader in answer["readers"]), sum(read["seq"] >= start for read in reads))
+            return any(read["seq"] < start and not read.get("archived") for read in reads)
+
+        until("the follower has a part of an archived segment", counts_from_inside_a_segment, 180)

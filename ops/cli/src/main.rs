@@ -42,6 +42,8 @@ mod variables;
 
 use std::process::ExitCode;
 
+use tokio::runtime::Builder;
+
 /// Zeroes what is freed: libraries hold values and tokens, too.
 #[global_allocator]
 static ALLOCATOR: zeroizing_alloc::ZeroAlloc<std::alloc::System> = zeroizing_alloc::ZeroAlloc(std::alloc::System);
@@ -58,7 +60,9 @@ fn main() -> ExitCode {
         Ok(parsed) => parsed,
         Err(error) => return cli::explain(&error),
     };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    // Audit commands print while they receive. A second thread answers the server's pings while a pager blocks the output.
+    let mut builder = if noun == "audit" { Builder::new_multi_thread() } else { Builder::new_current_thread() };
+    let runtime = builder.worker_threads(1).enable_all().build();
     let ran = match runtime {
         Ok(runtime) => runtime.block_on(cli::run(cli, &noun)),
         Err(error) => Err(exit::Failure::io("cannot start", &error)),

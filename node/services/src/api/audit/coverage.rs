@@ -33,7 +33,9 @@ pub async fn of_period(services: &ServiceContext, from_ms: u64, to_ms: u64, reac
         let until_ms = time_of(services, held - 1).await?.latest_ms;
         let text =
             format!("records until {} are archived and were not counted; `holdfast audit query` searches them", utc(until_ms));
-        gaps.push(gap("archived", (0, until_ms), held, text));
+        // A count starts after a whole archived segment, and this node's segments may end elsewhere.
+        let counted_from = view.state.areas().archive.holding(Revision(held - 1)).map_or(held, |segment| segment.last.0 + 1);
+        gaps.push(gap("archived", (0, until_ms), counted_from, text));
     }
     let timelines = view.state.recovery().timelines();
     if let Some(oldest) = timelines.first().filter(|_| timelines.len() >= TIMELINES_MAX) {
