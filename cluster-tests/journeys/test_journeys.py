@@ -147,8 +147,13 @@ def test_lose_the_cluster(team, issuer):
     # No snapshot is saved: the continuous backup must have the revocation.
     team.sh(ADMIN, "holdfast put leaked/key --generate 32; holdfast secret destroy leaked/key --all --yes")
     record = team.json(ADMIN, "holdfast audit query --subject leaked/key --operation secret.destroy")["records"][0]["seq"]
-    listing = "holdfast snapshot list"
-    until("the record is saved", lambda: team.json(ADMIN, listing)["restorable"]["revision"] >= record, pause=0.5)
+
+    def is_saved():
+        # It is absent while the node that answers has no result of the leader's check.
+        restorable = team.json(ADMIN, "holdfast snapshot list")["restorable"]
+        return restorable and restorable["revision"] >= record
+
+    until("the record is saved", is_saved, pause=0.5)
     lost = team.company.cluster
     lost.stop()
     shutil.rmtree(lost.kit)
