@@ -264,3 +264,4 @@ class UnequalSegments(CoverageCase):
             return any(read["seq"] < start and not read.get("archived") for read in reads)
 
         until("the follower has a part of an archived segment", counts_from_inside_a_segment, 180)
+        cluster.settled()

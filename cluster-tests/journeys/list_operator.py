@@ -58,6 +58,9 @@ class Operator:
             self.company.sh(ADMIN, f'printf %s "$VALUE" | {fix} -', VALUE=value)
             if subject in self.team.values:
                 assert self.team.accept(subject) == value
+        elif fix == "holdfast cluster health":
+            # It only checks again, and fails during an election, which a busy machine can cause.
+            until("every node is healthy", lambda: self.company.attempt(ADMIN, fix).returncode == 0, 30, pause=1)
         else:
             self.company.sh(ADMIN, fix, HOLDFAST_YES="1")
         self._deliver(kind, subject, shlex.split(fix))

@@ -199,7 +199,9 @@ class Cluster:
         return {"member.seen", "member.announced"} <= {record["operation"] for record in records}
 
     def _first_record(self, node: int) -> int:
-        return self._ask(node, "cluster", "status")["journal_first_seq"]
+        """Includes the archive, because nodes keep different parts of it on their disks."""
+        query = ("audit", "query", "--oldest-first", "--limit=1")
+        return until(f"node {node} finds its first record", lambda: self._ask(node, *query).get("records", []))[0]["seq"]
 
     def _answers(self, node: int) -> bool:
         assert node not in self.nodes or self.nodes[node].poll() is None, f"node {node} has exited"
