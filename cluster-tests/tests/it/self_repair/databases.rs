@@ -36,9 +36,11 @@ fn reads_well(database: &Path) -> bool {
 /// The bytes of the database with one segment damaged so that it opens and cannot be read.
 fn damaged_deeper_down(database: &Path) -> Vec<u8> {
     let whole = std::fs::read(database.join("db")).unwrap();
-    let damages = (0..whole.len()).step_by(SEGMENT).map(|segment| {
+    // If every segment has a page that is read on opening, only a part of one is damaged.
+    let spans = |length: usize| (0..whole.len()).step_by(length).map(move |start| (start, length));
+    let damages = [SEGMENT, SEGMENT / 8].into_iter().flat_map(spans).map(|(start, length)| {
         let mut bytes = whole.clone();
-        for page in (segment..whole.len().min(segment + SEGMENT)).step_by(PAGE).skip(2) {
+        for page in (start..whole.len().min(start + length)).step_by(PAGE).skip(2) {
             bytes[(page + PAGE / 2).min(whole.len() - 1)] ^= 1;
         }
         bytes
