@@ -22,12 +22,13 @@ second_lane=(delivery issuing web)
 # The checks that only compute come last, beside `recovery`, which mostly waits.
 third_lane=(released evidence newcomer tour compat doctests verify scripts packages alerts scan)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}" "${third_lane[@]}")
-# The optional phases do not fit the time budget, or download several hundred MB. After `stress`, they run in three lanes, beside `decade`.
+# The optional phases do not fit the time budget, or download several hundred MB. After `stress`, they run in three lanes.
+# Only two of them start servers: with more, nodes on two cores miss their election timeouts.
 # `rustdoc` comes last, because it locks the build directory that the first three of the first lane need.
-first_optional_lane=(mysql kubernetes cloud drills browser chart witness)
-second_optional_lane=(stores buckets terraform pipelines grpc policies)
+first_optional_lane=(mysql kubernetes cloud drills browser chart witness terraform grpc policies)
+second_optional_lane=(decade stores buckets pipelines)
 third_optional_lane=(manual fuzz rustdoc)
-optional=(stress decade "${first_optional_lane[@]}" "${second_optional_lane[@]}" "${third_optional_lane[@]}")
+optional=(stress "${first_optional_lane[@]}" "${second_optional_lane[@]}" "${third_optional_lane[@]}")
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/tools/node-readers/node_modules
@@ -205,13 +206,12 @@ run_defaults() {
 run_optional() {
     local name
     run stress
-    # Nodes hash passwords and accept connections at niceness 10. Beside three lanes of a higher priority, logins would time out.
-    run_lane 10 decade > "$target/decade-optional-lane.log" 2>&1 &
+    # Nodes hash passwords and accept connections at niceness 10. Beside a lane of a higher priority, logins would time out.
     run_lane 10 "${second_optional_lane[@]}" > "$target/second-optional-lane.log" 2>&1 &
     run_lane 19 "${third_optional_lane[@]}" > "$target/third-optional-lane.log" 2>&1 &
     run_lane 10 "${first_optional_lane[@]}"
     wait
-    cat "$target"/{decade,second,third}-optional-lane.log
+    cat "$target"/{second,third}-optional-lane.log
     for name in "${optional[@]}"; do grep -q "^$name " "$summary" || echo "$name did not finish: FAILED" >> "$summary"; done
 }
 
