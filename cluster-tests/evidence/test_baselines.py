@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 from datetime import UTC, datetime
+from time import sleep
 
 import test_access_histories as histories
 from support import Case, Cluster, until
@@ -29,12 +30,48 @@ class Baselines(Case):
             "a baseline covers them",
             lambda: any(int(file.name[:20]) >= last for file in self.backups.glob("baselines/*/*.baseline")),
         )
+        return self.now()
+
+    def now(self):
         return self.json("holdfast audit inventory --kind route")["coverage"]["to"]
 
     def ask(self, question):
         answer = self.json(f"HOLDFAST_ENV= holdfast audit {question}")
         self.assertEqual(answer["baseline_seq"] == 0, "--full-replay" in question)
         return answer["entries"], answer["coverage"]
+
+    def test_every_earlier_secret_at_a_path_is_found_on_disk_and_in_the_archive(self):
+        self.sh("set -e; holdfast put filler --generate 32; holdfast put visitor --generate 32")
+        start = self.archive()
+        steps = [
+            ("secret move visitor here", True),
+            ("secret move here away", False),
+            ("secret move away far", False),
+            ("put here --generate 32", True),
+            ("secret move here away", False),
+            ("secret move away here", True),
+            ("secret move here away", False),
+            ("put here --generate 32", True),
+        ]
+        times = []
+        for command, _ in steps:
+            self.sh(f"holdfast {command}")
+            times.append(self.now())
+            # A replay looks 100 ms beyond the time in question, where the next step must not reveal the secret.
+            sleep(0.1)
+
+        def check(option):
+            for (command, is_occupied), time in zip(steps, times, strict=True):
+                _, coverage = self.ask(f"access development:here --at {time} {option}")
+                self.assertEqual("no secret had this path" not in str(coverage), is_occupied, f"after {command} {option}")
+                self.assertTrue(coverage["complete"], coverage)
+            _, coverage = self.ask(f"access development:here --since {start} --until {times[-1]} {option}")
+            self.assertTrue(coverage["complete"], coverage)
+
+        check("")
+        self.archive()
+        check("")
+        check("--full-replay")
 
     def test_answers_do_not_change_and_do_not_need_older_files(self):
         history = self.enterContext(histories.History(self.cluster, 1))

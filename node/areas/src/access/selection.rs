@@ -1,13 +1,12 @@
 //! Which records a replay needs. The journal's index finds them, so reads and the writes of other secrets cost nothing.
 
 use super::query::Target;
-use node_domain::State;
 use node_domain::operation::{Effect, Operation};
 use node_domain::policy::vault_settings::HOME;
+use node_domain::{Event, State, role_ids};
 use proto_record::leaf::{Leaf, Outcome};
 use std::collections::BTreeSet;
-use storage::journal::JournalError;
-use storage::journal_index::{JournalIndex, Subject, Wanted};
+use storage::journal_index::{Subject, Wanted};
 
 /// The folder of [`HOME`] that says where the paths of Vault policies lead.
 const MOUNTS: &str = "mounts/";
@@ -18,10 +17,10 @@ const AUTH_MOUNTS: &str = "logins/";
 pub(super) struct Selection(pub(super) Vec<Wanted>);
 
 impl Selection {
-    /// `secrets` are those of the path in question. Changes at that path are selected too: [`secrets_at`] does not search the archive.
-    pub(super) fn new(secrets: &BTreeSet<u64>, target: Option<&Target>) -> Selection {
+    /// `secrets` are those of the path in question.
+    pub(super) fn new(secrets: &BTreeSet<u64>) -> Selection {
         let of_path = secrets.iter().map(|id| Wanted { secret: Some(*id), ..Wanted::default() });
-        Selection::with_changes_of(of_path.chain(target.map(at_path)).chain([settings(AUTH_MOUNTS), settings(MOUNTS)]))
+        Selection::with_changes_of(of_path.chain([settings(AUTH_MOUNTS), settings(MOUNTS)]))
     }
 
     /// What any later question may need.
@@ -30,14 +29,9 @@ impl Selection {
     }
 
     fn with_changes_of(secrets: impl Iterator<Item = Wanted>) -> Selection {
-        let of = |operation: &Operation, wanted: &Wanted| Wanted { operation: Some(*operation as u16), ..wanted.clone() };
         let of_access = Operation::ALL.iter().filter(|operation| operation.is_replayed_for_access());
-        let mut all: Vec<Wanted> = of_access.map(|operation| of(operation, &Wanted::default())).collect();
-        for wanted in secrets {
-            let changes = Operation::ALL.iter().filter(|operation| operation.effect() == Effect::SecretChange);
-            all.extend(changes.map(|operation| of(operation, &wanted)));
-        }
-        Selection(all)
+        let of_access = of_access.map(|operation| Wanted { operation: Some(*operation as u16), ..Wanted::default() });
+        Selection(of_access.chain(secrets.flat_map(changes_of)).collect())
     }
 
     pub(super) fn contains(&self, leaf: &Leaf<'_>) -> bool {
@@ -50,29 +44,61 @@ pub(super) fn is_setting(environment: &str, path: &str) -> bool {
     environment == HOME && (path.starts_with(MOUNTS) || path.starts_with(AUTH_MOUNTS))
 }
 
+fn changes_of(secrets: Wanted) -> impl Iterator<Item = Wanted> {
+    let changes = Operation::ALL.iter().filter(|operation| operation.effect() == Effect::SecretChange);
+    changes.map(move |operation| Wanted { operation: Some(*operation as u16), ..secrets.clone() })
+}
+
 fn settings(folder: &str) -> Wanted {
     Wanted { environment: Some(HOME.to_owned()), subject: Some(Subject::Begins(folder.to_owned())), ..Wanted::default() }
 }
 
-fn at_path(target: &Target) -> Wanted {
-    let (environment, subject) = (Some(target.environment.to_string()), Some(Subject::Is(target.path.to_string())));
-    Wanted { environment, subject, ..Wanted::default() }
+/// The secrets that are known to have had the path in question.
+///
+/// A move is indexed only by its source, and the archive has no index, so a replay finds earlier secrets as it reads.
+pub(super) struct SecretsAtPath {
+    target: Option<Target>,
+    pub(super) ids: BTreeSet<u64>,
 }
 
-/// The secret that has the path now, those that were moved away from it, and those of a deleted environment, which were destroyed there.
-/// Records before `from` are not searched.
-pub(super) fn secrets_at(
-    index: &JournalIndex,
-    present: &State,
-    target: &Target,
-    from: u64,
-) -> Result<BTreeSet<u64>, JournalError> {
-    let left = present.environment(&target.environment).ok().and_then(|home| home.left.get(&target.path));
-    let mut ids: BTreeSet<u64> =
-        target.secret(present).map(|secret| secret.id.0).into_iter().chain(left.map(|left| left.secret.0)).collect();
-    for operation in [Operation::SecretMove, Operation::SecretDestroy] {
-        let wanted = Wanted { operation: Some(operation as u16), ..at_path(target) };
-        index.count(&wanted, from, |deed, _| ids.extend(Some(deed.secret).filter(|id| *id > 0)))?;
+impl SecretsAtPath {
+    /// Starts with the secret that has the path now, and the last one that was moved away from it.
+    pub(super) fn new(target: Option<Target>, present: &State) -> SecretsAtPath {
+        // The journal shows every role id at one masked path, which none of them has had.
+        let target =
+            target.filter(|target| target.environment.as_str() != HOME || !target.path.as_str().ends_with(role_ids::MASK));
+        let mut ids = BTreeSet::new();
+        if let Some(target) = &target {
+            let left = present.environment(&target.environment).ok().and_then(|home| home.left.get(&target.path));
+            ids.extend(target.secret(present).map(|secret| secret.id.0));
+            ids.extend(left.map(|left| left.secret.0));
+        }
+        SecretsAtPath { target, ids }
     }
-    Ok(ids)
+
+    /// `replayed`, and the records that can show another secret at the path.
+    pub(super) fn widen(&self, replayed: &Selection) -> Selection {
+        let mut all = replayed.0.clone();
+        if let Some(target) = &self.target {
+            let in_environment = Wanted { environment: Some(target.environment.to_string()), ..Wanted::default() };
+            all.extend(changes_of(Wanted { subject: Some(Subject::Is(target.path.to_string())), ..in_environment.clone() }));
+            all.push(Wanted { operation: Some(Operation::SecretMove as u16), ..in_environment });
+        }
+        Selection(all)
+    }
+
+    /// Adds the secret if this is the path in question.
+    pub(super) fn observe(&mut self, environment: &str, path: &str, id: u64) {
+        let is_target = |target: &Target| target.environment.as_str() == environment && target.path.as_str() == path;
+        if id > 0 && self.target.as_ref().is_some_and(is_target) {
+            self.ids.insert(id);
+        }
+    }
+
+    pub(super) fn observe_record(&mut self, leaf: &Leaf<'_>, event: &Event) {
+        self.observe(leaf.environment, leaf.subject, leaf.secret);
+        if let Event::SecretMoved { to, .. } | Event::SecretRenamed { to, .. } = event {
+            self.observe(leaf.environment, to.as_str(), leaf.secret);
+        }
+    }
 }

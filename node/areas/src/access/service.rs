@@ -4,7 +4,7 @@ use super::baseline::{ALL_ANSWERS, PastState};
 use super::query::{Query, When};
 use super::records::{self, SelectedRecords};
 use super::replay::Replay;
-use super::selection::{Selection, is_setting, secrets_at};
+use super::selection::{SecretsAtPath, Selection, is_setting};
 use bytes::Bytes;
 use futures::SinkExt;
 use futures::channel::mpsc;
@@ -163,45 +163,53 @@ impl Answer {
         let before = Stamp(self.span.start().0.saturating_sub(DECISION_MS * 1000));
         let baseline = if self.query.is_full_replay { None } else { self.services.archive.baseline_before(before).await };
         self.baseline_seq = baseline.as_ref().map_or(0, |baseline| baseline.id.record);
-        let (mut replay, selection) = self.load(baseline).await?;
-        let range = self.baseline_seq + 1..self.end().await?;
-        let mut selected = SelectedRecords::new(&self.services, Arc::new(selection), range).await?;
-        let total = selected.remaining();
+        let (baseline, range) = (baseline.map(Arc::new), self.baseline_seq + 1..self.end().await?);
+        let (mut secrets, mut total) = (SecretsAtPath::new(self.query.target.clone(), &self.done.view.state), 0);
+        // The first pass finds every secret that has had the path. If it finds a new one, a second pass replays its records too.
         loop {
-            self.send_progress(total - selected.remaining(), total).await?;
-            let Some(leaves) = selected.next().await? else { return Ok(replay) };
-            replay = fold(replay, leaves).await?;
+            let mut pass = self.load(baseline.clone(), secrets).await?;
+            let searched = pass.secrets.widen(&pass.replayed);
+            let mut selected = SelectedRecords::new(&self.services, Arc::new(searched), range.clone()).await?;
+            total += selected.remaining();
+            loop {
+                self.send_progress(total - selected.remaining(), total).await?;
+                let Some(leaves) = selected.next().await? else { break };
+                pass = pass.fold(leaves).await?;
+            }
+            if pass.has_all_secrets() {
+                return Ok(pass.replay);
+            }
+            secrets = pass.secrets;
         }
     }
 
-    /// The replay at the baseline, and which later records it needs.
-    async fn load(&mut self, baseline: Option<Baseline>) -> Reply<(Replay, Selection)> {
-        let (index, view, target) = (self.services.index.clone(), self.done.view.clone(), self.query.target.clone());
-        let from = self.baseline_seq + 1;
-        let _pin = self.services.journal_pins.pin().await;
+    /// Starts a pass at the baseline.
+    async fn load(&mut self, baseline: Option<Arc<Baseline>>, mut secrets: SecretsAtPath) -> Reply<Pass> {
+        let cluster = *self.done.view.state.cluster();
         let (past, secrets) = offloaded(move || {
-            let secrets = target.as_ref().map(|target| secrets_at(&index, &view.state, target, from));
-            let mut secrets = secrets.transpose()?.unwrap_or_default();
-            let past = PastState::load(*view.state.cluster(), baseline.as_ref(), |environment, secret| {
-                if target.as_ref().is_some_and(|target| target.environment == *environment && target.path == secret.path) {
-                    secrets.insert(secret.id.0);
-                }
-                secrets.contains(&secret.id.0) || is_setting(environment.as_str(), secret.path.as_str())
+            let past = PastState::load(cluster, baseline.as_deref(), |environment, secret| {
+                secrets.observe(environment.as_str(), secret.path.as_str(), secret.id.0);
+                secrets.ids.contains(&secret.id.0) || is_setting(environment.as_str(), secret.path.as_str())
             });
             Ok((past, secrets))
         })
         .await?;
         let PastState { state, misfits } = past.map_err(|error| Refused::fault("read the access baseline", &error))?;
         let mut replay = self.starting_at(state);
-        if let Some((_, text)) = misfits.into_iter().find(|(secret, _)| *secret == ALL_ANSWERS || secrets.contains(secret)) {
+        if let Some((_, text)) = misfits.into_iter().find(|(secret, _)| *secret == ALL_ANSWERS || secrets.ids.contains(secret)) {
             replay.add_gap("replay", text);
         }
-        Ok((replay, Selection::new(&secrets, self.query.target.as_ref())))
+        Ok(Pass { replay, replayed: Selection::new(&secrets.ids), known: secrets.ids.len(), secrets, until: self.until() })
+    }
+
+    /// Later records cannot change the answer.
+    fn until(&self) -> Stamp {
+        self.span.end().plus_ms(DECISION_MS)
     }
 
     /// The record after the last that has to be read.
     async fn end(&mut self) -> Reply<u64> {
-        let (index, until) = (self.services.index.clone(), self.span.end().plus_ms(DECISION_MS));
+        let (index, until) = (self.services.index.clone(), self.until());
         let on_disk = offloaded(move || index.first_since(until.0)).await?;
         let view = self.services.view();
         let archive = &view.state.areas().archive;
@@ -227,15 +235,37 @@ impl Answer {
     }
 }
 
-async fn fold(mut replay: Replay, leaves: Vec<Bytes>) -> Reply<Replay> {
-    let work = move || -> Reply<Replay> {
-        let replayed = metrics::counter!("holdfast_access_replayed_records_total");
-        for leaf in &leaves {
-            let leaf = records::leaf(leaf)?;
-            replay.fold(&leaf, records::event(&leaf)?);
-            replayed.increment(1);
-        }
-        Ok(replay)
-    };
-    raft::offload(work).await.map_err(|error| Refused::fault("replay the journal", &error))?
+/// One pass over the records after the baseline.
+struct Pass {
+    replay: Replay,
+    replayed: Selection,
+    /// How many of the secrets were known at the start.
+    known: usize,
+    secrets: SecretsAtPath,
+    until: Stamp,
+}
+
+impl Pass {
+    fn has_all_secrets(&self) -> bool {
+        self.secrets.ids.len() == self.known
+    }
+
+    async fn fold(mut self, leaves: Vec<Bytes>) -> Reply<Pass> {
+        let work = move || -> Reply<Pass> {
+            let counter = metrics::counter!("holdfast_access_replayed_records_total");
+            for leaf in &leaves {
+                let leaf = records::leaf(leaf)?;
+                let event = records::event(&leaf)?;
+                if leaf.stamp_us <= self.until.0 {
+                    self.secrets.observe_record(&leaf, &event);
+                }
+                if self.has_all_secrets() && self.replayed.contains(&leaf) {
+                    self.replay.fold(&leaf, event);
+                    counter.increment(1);
+                }
+            }
+            Ok(self)
+        };
+        raft::offload(work).await.map_err(|error| Refused::fault("replay the journal", &error))?
+    }
 }
