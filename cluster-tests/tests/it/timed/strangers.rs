@@ -146,15 +146,20 @@ async fn what_takes_long_to_try_is_not_tried_for_a_stranger() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn passwords_are_tried_on_threads_that_give_way() {
+async fn a_flood_of_passwords_is_hashed_at_low_priority_and_a_single_one_is_not() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, client) = world(directory.path()).await;
-    let login = v1::LoginPasswordRequest { user: "nobody".into(), password: "whatever it is".into(), code: String::new() };
-    let refused = with_made_up_token(&client, 0).login().password(login).await.unwrap_err();
-    assert_eq!(refused.code, Code::Unauthenticated, "{}", refused.message);
-    // Handshakes take a millisecond or two of this.
-    let worked = cluster.processor_time_of(0, "strangers");
-    assert!(worked >= Duration::from_millis(50), "it took {worked:?} of these threads");
+    let is_hashed_at_low_priority = async |attempt: u32| {
+        let before = cluster.processor_time_of(0, "strangers");
+        let (user, password) = (format!("nobody-{attempt}"), "whatever it is".into());
+        let login = v1::LoginPasswordRequest { user, password, code: String::new() };
+        let refused = with_made_up_token(&client, 0).login().password(login).await.unwrap_err();
+        assert_eq!(refused.code, Code::Unauthenticated, "{}", refused.message);
+        // Handshakes take a millisecond or two of this.
+        cluster.processor_time_of(0, "strangers").saturating_sub(before) >= Duration::from_millis(50)
+    };
+    assert!(!is_hashed_at_low_priority(0).await);
+    assert!(stream::iter(1..40).any(&is_hashed_at_low_priority).await, "40 guesses in a row had normal priority");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -51,6 +51,9 @@ pub const HANDSHAKES: Plan = Plan {
 /// Handshakes that a network loses for a connection that was closed because of its calls: they have cost about as much.
 pub const CLOSED_HANDSHAKES: f64 = 20.0;
 
+/// Password hashes at normal priority. Each takes about 0.2 s at the default cost, so this rate is a tenth of one processor.
+pub const PASSWORD_HASHES: Measure = Measure { most: 16.0, per_second: 0.5 };
+
 /// Answers to strangers, each about 0.05 ms of processor time. Beyond them the connections on which the calls come are closed.
 pub const ANSWERS: Plan = Plan {
     all: Measure { most: 4000.0, per_second: 250.0 },

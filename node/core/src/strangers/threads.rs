@@ -1,8 +1,11 @@
 //! Threads that give way to those that answer callers. On one of them strangers are let in: a handshake takes up to a millisecond of processor
-//! time, and on a worker thread the calls of others would wait for it. The others try passwords, which takes some hundred times as long.
+//! time, and on a worker thread the calls of others would wait for it. The others hash passwords during a flood of logins.
 //!
 //! A socket stays with the runtime that has accepted it, wherever it is polled. So a connection that was let in here goes on there as it is.
 
+use super::PASSWORD_HASHES;
+use super::shares::Buckets;
+use parking_lot::Mutex;
 use std::future::pending;
 use std::io;
 use std::sync::LazyLock;
@@ -10,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use storage::workers;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
 /// Their name, as `ps -L` shows it.
 const NAME: &str = "strangers";
@@ -22,6 +26,9 @@ const GIVES_WAY_BY: i32 = 10;
 static HANDLE: LazyLock<Option<&'static Handle>> = LazyLock::new(|| {
     start().inspect_err(|error| tracing::warn!(%error, "no separate threads could be started for TLS handshakes, so they share the threads that serve requests")).ok()
 });
+
+/// What is left of [`PASSWORD_HASHES`].
+static HASH_BUDGET: LazyLock<Mutex<Buckets<()>>> = LazyLock::new(|| Mutex::new(Buckets::new(PASSWORD_HASHES, 1)));
 
 /// Set by [`keep_normal_priority`].
 static NORMAL_PRIORITY: AtomicBool = AtomicBool::new(false);
@@ -36,12 +43,15 @@ pub fn handle() -> Option<&'static Handle> {
     if NORMAL_PRIORITY.load(Ordering::Relaxed) { None } else { *HANDLE }
 }
 
-/// Does long work on a thread that gives way. The caller limits how much of it there is at the same time. `work` must not start threads: they
-/// would keep the low priority.
+/// Runs one password hash: at normal priority within [`PASSWORD_HASHES`], and at low priority beyond it. Low priority also yields to every
+/// other process, so on a busy host it would make an ordinary login time out.
+///
+/// The caller limits how many run at the same time. `work` must not start threads: they would keep the low priority.
 pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    let is_flood = HASH_BUDGET.lock().take(&(), 1.0, Instant::now()).is_err();
     match handle() {
-        Some(threads) => threads.spawn_blocking(work),
-        None => tokio::task::spawn_blocking(work),
+        Some(threads) if is_flood => threads.spawn_blocking(work),
+        _ => tokio::task::spawn_blocking(work),
     }
 }
 
@@ -61,12 +71,18 @@ fn start() -> io::Result<&'static Handle> {
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn the_threads_for_strangers_give_way() {
+    #[tokio::test(start_paused = true)]
+    async fn handshakes_and_floods_of_hashes_have_low_priority_and_ordinary_hashes_do_not() {
         let look = || (std::thread::current().name().map(str::to_owned), rustix::process::getpriority_process(None).unwrap());
+        let normal = look().1;
+        for _ in 0..PASSWORD_HASHES.most as usize {
+            assert_eq!(spawn_blocking(look).await.unwrap().1, normal);
+        }
         let looked = [handle().unwrap().spawn(async move { look() }).await, spawn_blocking(look).await];
         for (name, priority) in looked.map(Result::unwrap) {
             assert!(name.as_deref() == Some(NAME) && priority >= GIVES_WAY_BY, "{name:?} has priority {priority}");
         }
+        tokio::time::advance(std::time::Duration::from_secs(3)).await;
+        assert_eq!(spawn_blocking(look).await.unwrap().1, normal, "the budget refills after a flood");
     }
 }

@@ -45,7 +45,7 @@ impl SealService {
     }
 
     /// Checks that these open the current seal of an unsealed node. Strangers may guess, and each guess costs as much as one at a password. So
-    /// it runs on threads that give way to callers.
+    /// it shares their budget and their threads.
     pub(crate) async fn prove(&self, current: Vec<Zeroizing<String>>, origin: Network) -> Result<(), Refused> {
         let desk = self.desk.clone();
         let proven = threads::spawn_blocking(move || desk.prove(&current, origin)).await;
