@@ -285,6 +285,22 @@ async fn a_node_without_its_key_file_waits_sealed_says_why_and_takes_the_key_fro
     cluster.ready().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_write_moves_on_from_a_sealed_node() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+    cluster.start_all();
+    let sealed = (cluster.ready().await + 1) % 3;
+    cluster.client(Some(sealed)).await.seal().seal(v1::SealRequest {}).await.unwrap();
+    let anonymous = stranger(&cluster, sealed).await;
+    reaches(&anonymous, "sealed").await;
+
+    let (client, value) = (cluster.client_from(sealed).await, vec![7; 200 << 10]);
+    put(&client, "large", &value).await;
+    assert!(get(&client, "large").await == value);
+    assert_eq!(anonymous.seal().unseal(share(&"x".repeat(200 << 10))).await.unwrap_err().code, Code::Unauthenticated);
+}
+
 /// Which nodes the journal says were sealed, each as often as it says so.
 async fn sealed_in_journal(client: &Client) -> Vec<String> {
     let mut records = client.audit().query(v1::QueryRequest { limit: 1000, ..Default::default() }).await.unwrap();

@@ -7,7 +7,7 @@ use super::{Introduction, Visitor};
 use crate::request::{ServiceContext, Shown};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, Map};
-use node_core::status::problem;
+use node_core::status::{Refused, problem};
 use node_core::strangers::places::{Place, Places};
 use node_core::strangers::shares::Shares;
 use node_core::strangers::turns::Turns;
@@ -296,6 +296,10 @@ async fn receive(door: Option<&ServiceContext>, call: &Call, request: Request<Bo
     let is_needed = kind == Kind::Messages || matches!(come, Come::TooLarge);
     let looked = match door {
         Some(door) => door.look_closer(call.shown, call.address, is_needed).await,
+        // A client that is told "no valid token" gives up, although another node would accept its token.
+        None if matches!(come, Come::TooLarge) && parts.headers.contains_key(AUTHORIZATION) => {
+            Err(Refused::unavailable("this node is sealed or not ready, so it cannot verify the token: use another node"))
+        }
         None => Ok(call.shown),
     };
     let (shown, refusal) = match looked {
