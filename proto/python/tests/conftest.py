@@ -49,10 +49,11 @@ def issuer(tmp_path_factory):
     return Issuer(tmp_path_factory.mktemp("issuer"))
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def cluster(tmp_path_factory, pki):
+    """One for each file: every test adds an environment, which slows the node down, and the limit is 256."""
     folder = tmp_path_factory.mktemp("cluster")
-    settings = [f"tls.client_ca={pki}/ca.pem", f"backup.to={folder}/backups", "login.password_memory_kib=8192"]
+    settings = [f"tls.client_ca={pki}/ca.pem", f"backup.to={folder}/backups"]
     with Cluster(1, *settings, home=folder) as cluster:
         yield cluster
 

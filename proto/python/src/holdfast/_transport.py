@@ -43,6 +43,9 @@ class _Problem(Exception):
         if "reason" not in self.document:
             # A proxy, or another kind of server. Its text is not repeated, as it might echo the request.
             self.document = {"detail": f"HTTP status {status} from something that is not the Holdfast API", "reason": "fault"}
+            if status >= 500:
+                # The node behind it may have failed after it received the request.
+                self.document["outcome"] = "unknown"
         self.document["status"] = status
 
 
@@ -170,15 +173,22 @@ class Transport:
         try:
             return await self._retry(attempt, request, timeout, self.tokens.advice())
         except SecretsManagementError as error:
-            if error.reason != "unauthenticated" or not await self.tokens.discard(token):
+            if error.reason != "unauthenticated":
                 raise
-        request.headers["authorization"] = f"Bearer {await self.tokens.current()}"
-        return await self._retry(attempt, request, timeout, self.tokens.advice())
+            rejection = error
+        try:
+            if not await self.tokens.discard(token):
+                raise rejection
+            request.headers["authorization"] = f"Bearer {await self.tokens.current()}"
+            return await self._retry(attempt, request, timeout, self.tokens.advice())
+        except SecretsManagementError as error:
+            error.outcome_unknown |= rejection.outcome_unknown
+            raise
 
     async def _retry(
         self, attempt: Callable[[Request, int], Awaitable[T]], request: Request, timeout: float, token_advice: str
     ) -> T:
-        addresses, headers = self.settings.addresses, request.headers
+        addresses, headers, is_change = self.settings.addresses, request.headers, request.method != "GET"
         deadline = time.monotonic() + timeout
         # A node that hangs must leave time for the others.
         share = timeout / min(len(addresses), 3)
@@ -186,7 +196,7 @@ class Transport:
         maybe_done, backoff, attempts = False, Backoff(_BACKOFF_SECONDS_MIN, _BACKOFF_SECONDS_MAX), 0
         while True:
             if self.is_closed:
-                raise SecretsManagementError("the client is closed", reason="closed")
+                raise SecretsManagementError("the client is closed", reason="closed", outcome_unknown=maybe_done and is_change)
             node, pause = self.nodes.preferred if attempts else self.nodes.first(), 0.0
             url = f"{addresses[node]}/api/v1{request.url}"
             limit = request.timeout or max(min(share, deadline - time.monotonic()), _BACKOFF_SECONDS_MIN)
@@ -203,7 +213,8 @@ class Transport:
                     if document["status"] == 404:
                         advice = self.settings.not_found_advice
                     refusal = from_problem(document, headers["idempotency-key"], advice)
-                    refusal.outcome_unknown |= maybe_done and request.method != "GET" and refusal.status == 401
+                    # An earlier attempt may still arrive, and the cluster would decide it anew.
+                    refusal.outcome_unknown = is_change and (maybe_done or refusal.outcome_unknown)
                     raise refusal from None
                 failures[addresses[node]] = problem
                 maybe_done |= document.get("outcome") == "unknown" or document["status"] in (502, 504)
@@ -218,7 +229,7 @@ class Transport:
                 pause = max(pause, backoff.next())
             untrusted = sum(isinstance(failure, NetworkError) and failure.is_untrusted for failure in failures.values())
             if untrusted == len(addresses) or time.monotonic() + pause >= deadline:
-                raise _exhausted(failures, headers["idempotency-key"], maybe_done and request.method != "GET")
+                raise _exhausted(failures, headers["idempotency-key"], maybe_done and is_change)
             await self.runtime.sleep(pause)
             if request.url.startswith("/login/"):
                 # The cluster does not repeat the answer to a login, so each attempt is a request of its own.
