@@ -54,7 +54,9 @@ export class ApiError extends Error {
 
 /** Whether a write was refused because of what someone else wrote. */
 export const isConflict = (error: unknown): boolean =>
-  error instanceof ApiError && (error.status === 412 || error.problem.reason === "conflict");
+  error instanceof ApiError &&
+  error.problem.outcome !== "unknown" &&
+  (error.status === 412 || error.problem.reason === "conflict");
 
 /** For `catch`: turns an error with this status into no result. */
 export const ignoreStatus =
@@ -112,7 +114,8 @@ export async function request(method: string, url: string, options: Options = {}
     if (!isTransient || options.isLogin || options.node || delay === undefined) {
       if (status === 401 && granted) [grant, heldGrant].forEach((store) => store.set(null));
       else if (status === 401 && !options.token && !options.isLogin) rejections.set(rejections.get() + 1);
-      throw new ApiError(status, isTransient && mayBeApplied && !options.isLogin ? { ...problem, outcome: "unknown" } : problem);
+      // An earlier attempt may still arrive after this one was refused.
+      throw new ApiError(status, mayBeApplied && !options.isLogin ? { ...problem, outcome: "unknown" } : problem);
     }
     await new Promise((resolve) => setTimeout(resolve, delay));
   }

@@ -126,3 +126,20 @@ scenario("quick: a dropped restriction needs a confirmation, and an ordinary edi
   await tab.sees("grants.policies: removed orders-api; added developer");
   await inspect(tab, "edit-report");
 });
+
+scenario("quick: a refusal after an attempt without an answer is shown as an unknown outcome", async (open) => {
+  const tab = await open();
+  const refusal = { status: 429, json: { reason: "throttled", detail: "root exceeded the rate limit" } };
+  let attempts = 0;
+  await tab.page.route(/\/secrets\/unanswered/, (route) => {
+    if (route.request().method() === "GET") return route.fallback();
+    return ++attempts === 2 ? route.abort() : route.fulfill(refusal);
+  });
+  await tab.go("secrets/development");
+  await tab.click("New secret");
+  await tab.fill({ Path: "unanswered", Value: "one" });
+  await tab.click("Save");
+  await tab.sees("Too many requests");
+  await tab.click("Save");
+  await tab.sees("The outcome is unknown");
+});
