@@ -1,8 +1,12 @@
 //! Free ports on loopback.
 
 use std::{
-    net::TcpListener,
-    sync::atomic::{AtomicU32, Ordering},
+    collections::VecDeque,
+    net::{TcpListener, UdpSocket},
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicU32, Ordering},
+    },
 };
 
 use crate::RigError;
@@ -14,8 +18,10 @@ const COUNT: u16 = 20_000;
 const APART: u64 = 1_013;
 /// The stored clusters of `ops/released` listen on fixed ports in this range.
 const RESERVED: std::ops::Range<u16> = 25_600..26_800;
+/// How many of its newest ports a process keeps claimed. Each takes a file descriptor.
+const CLAIMS_MAX: usize = 128;
 
-/// A port that was free just now. One process gets the same port again only after it has tried all others.
+/// A free port, which other callers leave alone even while its server is down. One process gets the same port again only after it has tried all others.
 ///
 /// # Errors
 /// When none is free.
@@ -24,15 +30,33 @@ pub fn free() -> Result<u16, RigError> {
     // Processes start at different places, so that two runs rarely meet, also those that were started one right after the other.
     let start = u64::from(std::process::id()) * APART;
     let next = |_| FIRST + ((start + u64::from(TRIED.fetch_add(1, Ordering::Relaxed))) % u64::from(COUNT)) as u16;
-    let port =
-        (0..COUNT).map(next).filter(|port| !RESERVED.contains(port)).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
+    let port = (0..COUNT).map(next).filter(|port| !RESERVED.contains(port)).find(|port| claim(*port));
     port.ok_or_else(|| RigError::new("find a port on loopback", "none is free"))
+}
+
+/// Holding the UDP port of the same number tells other processes that the TCP port is taken, until this process ends.
+fn claim(port: u16) -> bool {
+    static CLAIMS: Mutex<VecDeque<UdpSocket>> = Mutex::new(VecDeque::new());
+    let Ok(socket) = UdpSocket::bind(("127.0.0.1", port)) else { return false };
+    if TcpListener::bind(("127.0.0.1", port)).is_err() {
+        return false;
+    }
+    let mut claims = CLAIMS.lock().unwrap_or_else(PoisonError::into_inner);
+    claims.push_front(socket);
+    claims.truncate(CLAIMS_MAX);
+    true
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
+
+    #[test]
+    fn a_port_stays_claimed_while_no_server_listens_on_it() {
+        let port = free().unwrap();
+        assert!(!claim(port));
+    }
 
     #[test]
     fn no_port_is_given_twice_and_none_that_is_taken() {

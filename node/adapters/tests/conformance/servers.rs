@@ -94,7 +94,11 @@ pub(crate) fn free_port() -> u16 {
     loop {
         let next = first.wrapping_add(GIVEN.fetch_add(1, Ordering::Relaxed));
         let port = u16::try_from(PORTS.start + next % (PORTS.end - PORTS.start)).unwrap();
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
+        // The UDP port of the same number keeps other tests away while the server is down.
+        if let Ok(claim) = std::net::UdpSocket::bind(("127.0.0.1", port))
+            && TcpListener::bind(("127.0.0.1", port)).is_ok()
+        {
+            std::mem::forget(claim);
             return port;
         }
     }
