@@ -1,6 +1,6 @@
 //! One Rust file as its text, its tokens and its outline.
 
-use proc_macro2::{Delimiter, TokenStream, TokenTree};
+use proc_macro2::{Delimiter, LineColumn, TokenStream, TokenTree};
 
 use crate::outline::Outline;
 
@@ -31,7 +31,7 @@ impl Source {
         let stream: TokenStream = text.parse().map_err(|error| format!("{path}: does not parse: {error}"))?;
         let syntax: syn::File = syn::parse2(stream.clone()).map_err(|error| format!("{path}: does not parse: {error}"))?;
         let mut tokens = Vec::new();
-        flatten(&text, stream, &mut tokens);
+        flatten(&Lines::of(&text), stream, &mut tokens);
         Ok(Source { path: path.to_owned(), outline: Outline::of(&syntax), tokens, text, is_test: is_test_path(path) })
     }
 
@@ -42,6 +42,10 @@ impl Source {
 
     /// Lines where `words` stand one after another as tokens, outside tests.
     pub(crate) fn lines_naming(&self, words: &[&str]) -> Vec<usize> {
+        // The text rules out most files, and is much faster to search than the tokens.
+        if !words.iter().all(|word| self.text.contains(word)) {
+            return Vec::new();
+        }
         let named = |window: &&[Token]| window.iter().zip(words).all(|(token, word)| token.text == *word);
         let lines = self.tokens.windows(words.len()).filter(named).map(|window| window[0].line);
         lines.filter(|line| !self.is_test_line(*line)).collect()
@@ -70,11 +74,38 @@ fn is_test_path(path: &str) -> bool {
         || stem.ends_with("_tests")
 }
 
-fn flatten(file: &str, stream: TokenStream, tokens: &mut Vec<Token>) {
+/// Finds the byte offset of a position. `Span::byte_range` does that too, but takes longer than all the rules together.
+struct Lines<'a> {
+    text: &'a str,
+    /// Where each line starts, and whether it is ASCII.
+    starts: Vec<(usize, bool)>,
+}
+
+impl Lines<'_> {
+    fn of(text: &str) -> Lines<'_> {
+        let (mut starts, mut start) = (Vec::new(), 0);
+        for line in text.split('\n') {
+            starts.push((start, line.is_ascii()));
+            start += line.len() + 1;
+        }
+        Lines { text, starts }
+    }
+
+    fn offset(&self, LineColumn { line, column }: LineColumn) -> usize {
+        let (start, is_ascii) = self.starts[line - 1];
+        start + if is_ascii { column } else { self.text[start..].chars().take(column).map(char::len_utf8).sum() }
+    }
+
+    fn is_comment_at(&self, offset: usize) -> bool {
+        matches!(self.text.as_bytes()[offset..], [b'/', b'/' | b'*', ..])
+    }
+}
+
+fn flatten(file: &Lines<'_>, stream: TokenStream, tokens: &mut Vec<Token>) {
     for tree in stream {
         let span = tree.span();
         if let TokenTree::Group(group) = tree {
-            if is_doc_comment(&group) {
+            if is_doc_comment(file, &group) {
                 continue;
             }
             let (open, close) = delimiters(group.delimiter());
@@ -88,15 +119,15 @@ fn flatten(file: &str, stream: TokenStream, tokens: &mut Vec<Token>) {
 }
 
 /// A doc comment reaches us as `#[doc = "…"]`, but its place in the file is that of the comment.
-fn is_doc_comment(group: &proc_macro2::Group) -> bool {
-    group.delimiter() == Delimiter::Bracket && group.span().source_text().is_some_and(|text| text.starts_with('/'))
+fn is_doc_comment(file: &Lines<'_>, group: &proc_macro2::Group) -> bool {
+    group.delimiter() == Delimiter::Bracket && file.is_comment_at(file.offset(group.span().start()))
 }
 
-fn leaf(file: &str, text: &str, span: proc_macro2::Span) -> Option<Token> {
-    let range = span.byte_range();
-    let of_a_comment = matches!(file.as_bytes().get(range.clone()), Some([b'/', b'/' | b'*', ..]));
-    let known = !text.is_empty() && !of_a_comment;
-    known.then(|| Token { line: span.start().line, text: text.to_owned(), range })
+fn leaf(file: &Lines<'_>, text: &str, span: proc_macro2::Span) -> Option<Token> {
+    let position = span.start();
+    let start = file.offset(position);
+    let known = !text.is_empty() && !file.is_comment_at(start);
+    known.then(|| Token { line: position.line, text: text.to_owned(), range: start..start + text.len() })
 }
 
 fn delimiters(delimiter: Delimiter) -> (&'static str, &'static str) {
@@ -116,6 +147,15 @@ pub(crate) fn source(path: &str, text: &str) -> Source {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_token_has_its_own_bytes_after_wide_characters() {
+        let file = source("a.rs", "/// …\r\nconst A: [&str; 2] = [\"größe\", r#\"a\nß\"#]; /* ü */ fn r#type<'a>() {}");
+        assert_eq!(file.tokens[0].text, "const");
+        for token in &file.tokens {
+            assert_eq!(file.text[token.range.clone()], token.text);
+        }
+    }
 
     #[test]
     fn a_name_in_a_comment_or_a_string_is_not_a_token() {
