@@ -44,7 +44,7 @@ class ContinuousBackup(Case):
         database, acknowledged, stop = self.connect_database(cluster), [], threading.Event()
 
         def write():
-            while not stop.is_set():
+            while not stop.wait(0.1):
                 try:
                     record = cluster.json("put", "app/count", "-", "--timeout=1s", stdin=str(len(acknowledged)))["index"]
                 except RuntimeError:

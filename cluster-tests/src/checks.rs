@@ -8,6 +8,7 @@ use chaos_history::{
     nothing_revealed_without_record, replicas_are_equal,
 };
 use chaos_rig::evidence;
+use proto::v1;
 use proto_client::Client;
 
 /// Exports a node's journal and checks it link by link: dense, ordered, chained from the genesis to the node's head.
@@ -69,4 +70,22 @@ pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
 
 fn is_kept(verdict: &Verdict) {
     assert!(verdict.is_kept(), "{verdict}");
+}
+
+/// Checks that each path has its value. It reads in batches, which cost the cluster a fraction of single reads.
+///
+/// # Panics
+/// When a value is refused or differs.
+pub async fn values_are(client: &Client, environment: &str, expected: impl IntoIterator<Item = (String, Vec<u8>)>) {
+    let expected: Vec<_> = expected.into_iter().collect();
+    for batch in expected.chunks(node_domain::limits::READ_MANY_MAX) {
+        let items = batch.iter().map(|(path, _)| v1::GetManyItem { path: path.clone(), version: 0 }).collect();
+        let request = v1::GetManyRequest { environment: environment.into(), items };
+        let results = client.secrets().get_many(request).await.expect("the values are readable").results;
+        assert_eq!(results.len(), batch.len());
+        for ((path, value), result) in batch.iter().zip(results) {
+            let Some(v1::get_many_result::Result::Found(found)) = result.result else { panic!("{path}: {result:?}") };
+            assert_eq!(found.value.and_then(|value| value.kind), Some(v1::value::Kind::Bytes(value.clone().into())), "{path}");
+        }
+    }
 }

@@ -31,11 +31,12 @@ def program(name: str) -> str | None:
 
 
 def until(what: str, is_so: Callable[[], T], seconds: float = 90.0, pause: float = 0.05) -> T:
-    """Polls until the result is true, and returns it."""
-    deadline = time.monotonic() + seconds
+    """Polls until the result is true, and returns it. A poll often starts a program, so they get rarer during a long wait."""
+    began = time.monotonic()
     while not (result := is_so()):
-        assert time.monotonic() < deadline, f"not within {seconds:.0f} s: {what}"
-        time.sleep(pause)
+        waited = time.monotonic() - began
+        assert waited < seconds, f"not within {seconds:.0f} s: {what}"
+        time.sleep(max(pause, min(waited / 5, 10 * pause, 1)))
     return result
 
 

@@ -1,6 +1,6 @@
 //! Keys that rotate under load, with nodes killed at every step: every value is readable before, during and after.
 
-use cluster_tests::checks::{all_nodes_agree, the_journal_verifies};
+use cluster_tests::checks::{all_nodes_agree, the_journal_verifies, values_are};
 use cluster_tests::processes::{ProcessCluster, READY};
 use futures::{StreamExt, stream};
 use proto::v1;
@@ -67,10 +67,7 @@ async fn read(client: &Client, number: usize) -> Result<Vec<u8>, String> {
 async fn everything_is_readable(cluster: &ProcessCluster) {
     for node in 0..cluster.len() {
         let client = &cluster.client(Some(node)).await;
-        let is_readable = |number| async move {
-            assert_eq!(read(client, number).await, Ok(text(number)), "secret {number} from node {}", node + 1);
-        };
-        stream::iter(0..VALUES).for_each_concurrent(AT_ONCE, is_readable).await;
+        values_are(client, ENVIRONMENT, (0..VALUES).map(|number| (path(number), text(number)))).await;
     }
 }
 

@@ -1,5 +1,6 @@
 //! Databases of a stopped node swapped, put back, or taken from another node: they are found and built anew, and no value is ever wrong.
 
+use cluster_tests::checks::values_are;
 use cluster_tests::processes::{ProcessCluster, copy_directory};
 use cluster_tests::waiting::until;
 use proto::v1;
@@ -38,12 +39,8 @@ async fn put_all(client: &Client, round: u32) {
 async fn every_value_is_of(cluster: &ProcessCluster, round: u32) {
     let client = cluster.client(Some(NODE)).await;
     for environment in ENVIRONMENTS {
-        for number in 0..SECRETS {
-            let path = format!("app/{number}");
-            let request = v1::GetRequest { environment: environment.into(), path, ..Default::default() };
-            let value = client.secrets().get(request).await.unwrap().value.and_then(|value| value.kind);
-            assert_eq!(value, Some(v1::value::Kind::Bytes(text(environment, number, round).into())));
-        }
+        let expected = (0..SECRETS).map(|number| (format!("app/{number}"), text(environment, number, round)));
+        values_are(&client, environment, expected).await;
     }
 }
 

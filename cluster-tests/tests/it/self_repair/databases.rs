@@ -58,10 +58,9 @@ fn damaged_deeper_down(database: &Path) -> Vec<u8> {
     fitting.next().expect("some segment is not looked at when sled opens")
 }
 
-/// Concurrent reads share their entries in the log, which makes them much cheaper.
-async fn check_values(client: &Client) {
-    let readers = (0..VALUES).step_by(50).map(|first| every_value_is_right(client, first..VALUES.min(first + 50)));
-    futures::future::join_all(readers).await;
+/// Concurrent writes share their entries in the log, which makes them much cheaper.
+async fn put_values(client: &Client) {
+    futures::future::join_all((0..VALUES).step_by(50).map(|first| put_all(client, first..VALUES.min(first + 50)))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +68,7 @@ async fn a_database_that_opens_well_and_cannot_be_used_is_built_anew_while_the_p
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = cluster(directory.path()).await;
     let client = cluster.client(None).await;
-    put_all(&client, 0..VALUES).await;
+    put_values(&client).await;
     snapshot_all(&cluster).await;
     let victim = (cluster.ready().await + 1) % 3;
     stop(&mut cluster, victim);
@@ -82,11 +81,11 @@ async fn a_database_that_opens_well_and_cannot_be_used_is_built_anew_while_the_p
 
     cluster.start(victim);
     cluster.ready().await;
-    put_all(&client, 0..VALUES).await;
+    put_values(&client).await;
     let (log, again) = (cluster.log(victim), "this node is restarting to repair its copy of the state");
     until("the node starts again", || async { std::fs::read_to_string(&log).unwrap().contains(again) }).await;
     cluster.ready().await;
-    check_values(&cluster.client(Some(victim)).await).await;
+    every_value_is_right(&cluster.client(Some(victim)).await, 0..VALUES).await;
     every_journal_is_whole(&cluster).await;
     assert!(cluster.ended().is_empty(), "no process ended");
     assert!(!cluster.home(victim).join("data/state/.unusable").exists(), "the mark is gone with what it stood for");
@@ -94,7 +93,7 @@ async fn a_database_that_opens_well_and_cannot_be_used_is_built_anew_while_the_p
     cluster.kill(victim);
     cluster.start(victim);
     cluster.ready().await;
-    check_values(&cluster.client(Some(victim)).await).await;
+    every_value_is_right(&cluster.client(Some(victim)).await, 0..VALUES).await;
     let said = std::fs::read_to_string(&log).unwrap();
     assert_eq!(said.matches(again).count(), 1, "{said}");
 }

@@ -8,7 +8,7 @@ mod files;
 mod scrub;
 mod values;
 
-use cluster_tests::checks::{all_nodes_agree, the_journal_verifies};
+use cluster_tests::checks::{all_nodes_agree, the_journal_verifies, values_are};
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::waiting::until;
 use proto::v1;
@@ -57,9 +57,11 @@ async fn get(client: &Client, number: usize) -> String {
 
 /// Every value is what was put.
 async fn every_value_is_right(client: &Client, numbers: std::ops::Range<usize>) {
-    for number in numbers {
+    // Single reads have their own path to a damaged value.
+    for number in numbers.clone().step_by(25) {
         assert_eq!(get(client, number).await, value(number), "app/{number}");
     }
+    values_are(client, ENVIRONMENT, numbers.map(|number| (format!("app/{number}"), value(number).into_bytes()))).await;
 }
 
 /// Snapshots on every node, so that the logs are purged and the rows of values lie in the databases alone.
