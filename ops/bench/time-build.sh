@@ -3,10 +3,10 @@
 #
 #   ops/bench/time-build.sh                     what is committed here
 #   ops/bench/time-build.sh OLD HEAD            two revisions beside each other
-#   ops/bench/time-build.sh --tests OLD HEAD    with `ops/test.sh`, too: up to an hour more for each
+#   ops/bench/time-build.sh --tests OLD HEAD    with `ops/test.sh`, too: up to 100 minutes more for each
 #
-# For each: `ops/demo.sh` until "Done", and the crate of ours that took longest in it. Then `cargo xtask test` for the first time, and again
-# after one line of the rules has changed. Packages are downloaded before the clock starts. A revision takes about a quarter of an hour, and 10 GB.
+# For each: `ops/demo.sh` until "Done", and the crate of ours that took longest in it. Then one end-to-end test for the first time, and again
+# after one line of the domain has changed. Packages are downloaded before the clock starts. A revision takes about half an hour, and 10 GB.
 #
 # HOLDFAST_DEMO_PORT: as for ops/demo.sh.
 . "$(dirname "$0")/../../cluster-tests/testkit/kit.sh"
@@ -53,15 +53,16 @@ for revision in "${revisions[@]}"; do
     line "of that, the longest crate: $crate" "$seconds" "$user" "$system"
     if $with_tests; then
         timed 'ops/test.sh, the first time' ops/test.sh
+        timed 'ops/test.sh, already built' ops/test.sh
         rm -r target/debug
     fi
-    # The first revisions have no quick tests.
-    if [ -f ops/xtask/src/tasks.rs ]; then
-        timed 'cargo xtask test, the first time' cargo xtask test
+    # The first revisions cannot run a single test.
+    if [ -d ops/testrunner ]; then
+        timed 'one test, the first time' ops/test.sh ops/cli/e2e/test_propose.py
         # Code, not a comment: after a comment the compiler has nothing to optimize again.
-        sed -i 's/already", limits::ROLES_MAX)/already", limits::ROLES_MAX.max(1))/' node/domain/src/decide/policies.rs
+        sed -i 's/reached", limits::ROLES_MAX)/reached", limits::ROLES_MAX.max(1))/' node/domain/src/decide/policies.rs
         ! git diff --quiet || fail 'the line that is changed is not there'
-        timed 'cargo xtask test, after a change' cargo xtask test
+        timed 'one test, after a change' ops/test.sh ops/cli/e2e/test_propose.py
     fi
     cd "$origin"
     rm -rf "$home/clone" "$home/crates"

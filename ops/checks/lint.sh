@@ -6,8 +6,12 @@ set -euo pipefail
 
 : "${CLIPPY_ARGS:?ops/test.sh sets it}"
 # Optimizing a crate in one piece takes less processor time than optimizing 16 pieces and joining them.
+# An incremental build compiles only the pieces that changed. With its default of 256, and joined, the domain takes three times as long.
 tuning=()
-case " $* " in *" opt-level="[1-3]" "*) tuning=(-C codegen-units=1) ;; esac
+case " $* " in
+    *" opt-level=1 "*" incremental="*) tuning=(-C codegen-units=32 -C lto=off) ;;
+    *" opt-level="[1-3]" "*) tuning=(-C codegen-units=1) ;;
+esac
 # Debug assertions also check the pointers in all generic code of the standard library, which costs a tenth of the build and matters only
 # beside unsafe code. Other crates keep just their own assertions and the overflow checks.
 if [ -n "${CARGO_MANIFEST_DIR:-}" ] && ! grep -rqsF 'allow(unsafe_code' "$CARGO_MANIFEST_DIR/src" "$CARGO_MANIFEST_DIR/tests"; then

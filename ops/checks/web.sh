@@ -2,6 +2,7 @@
 # Checks the web UI: types, lint, that ops/web/dist is what the sources build and passes the secret scan, and browser tests against a real cluster.
 # Usage: ops/checks/web.sh                 the checks and the quick browser tests
 #        ops/checks/web.sh --all           the checks and all browser tests (also needs slapd and redis-server)
+#        ops/checks/web.sh --checks        only the checks
 #        ops/checks/web.sh --only PATTERN  only the browser tests whose name matches
 # Needs Node.js 20.19 or later with npm, nginx, PostgreSQL, and chromium-headless-shell (faster) or chromium on PATH, or a browser in CHROMIUM.
 # HOLDFAST_BIN: the directory with holdfast and holdfastd (default: target/debug).
@@ -11,8 +12,9 @@ cd "$(dirname "$0")/../.."
 case "${1:-}" in
     "") pattern='^quick' ;;
     --all) pattern=. ;;
+    --checks) ;;
     --only) pattern=${2:?--only needs a pattern} ;;
-    *) echo "unknown option $1: use --all or --only PATTERN" >&2; exit 2 ;;
+    *) echo "unknown option $1: use --all, --checks or --only PATTERN" >&2; exit 2 ;;
 esac
 HOLDFAST_BIN=$(realpath -m "${HOLDFAST_BIN:-${CARGO_TARGET_DIR:-target}/debug}")
 export HOLDFAST_BIN
@@ -29,9 +31,13 @@ for program in npm "${CHROMIUM:-$(command -v chromium-headless-shell || echo chr
 done
 
 cd ops/web
+# The checks and the browser tests may run at the same time.
+exec {lock}< package.json
+flock "$lock"
 if [ package-lock.json -nt node_modules/.package-lock.json ]; then
     npm ci --ignore-scripts --no-audit --no-fund --loglevel error
 fi
+exec {lock}<&-
 if [ "${1:-}" != --only ]; then
     npm run --silent lint
     built=$(mktemp -d)
@@ -44,4 +50,5 @@ if [ "${1:-}" != --only ]; then
     # Minified code can look like an assigned password, as `{Password:e=>…}` does. Rewrite the source: a baseline entry lasts one build.
     "$HOLDFAST_BIN/holdfast" scan --quiet dist
 fi
-node --test-reporter=spec --test-name-pattern="$pattern" tests/run.js | grep --line-buffered -v 'test name does not match pattern'
+[ "${1:-}" != --checks ] || exit 0
+node --test-reporter=spec --test-name-pattern="$pattern" tests/run.js | sed --unbuffered '/test name does not match pattern/d'

@@ -112,6 +112,9 @@ if [ $# = 0 ]; then
     only_areas[3dd53686]='standby witness integrations exposures changes grants'
     for file in "$here"/*.tar.gz; do set -- "$@" "$(basename "$file" .tar.gz)"; done
 fi
+# The ports are fixed, so two checks take turns.
+exec 9< "$here/check.sh"
+flock 9
 for release in "$@"; do check "$release"; done
 echo "released data: $kept promises kept, $broken broken"
 [ "$broken" = 0 ]

@@ -46,8 +46,8 @@ enum Command {
     },
     /// Run the quick tests, which need neither the server nor a cluster.
     ///
-    /// `test server [FILTER]` runs the server's unit tests, `test area NAME` all tests of one area such as ssh, and `test all` everything
-    /// that a change must pass (ops/test.sh).
+    /// `test NAME` runs all tests with that in their name, `test server` the unit tests of the libraries, and `test all` everything that a
+    /// change must pass. Each calls ops/test.sh.
     Test {
         /// A part of the names of the tests to run, or `server`, `area NAME` or `all`.
         filter: Vec<String>,
@@ -61,7 +61,7 @@ fn main() -> ExitCode {
     let result = match Cli::parse().command {
         Command::Verify { list: true, .. } => print_rules(&mut out).map(|()| true),
         Command::Verify { only, except, .. } => verify(&only, &except, &mut out),
-        Command::Test { filter } => test(&filter, &mut out),
+        Command::Test { filter } => tasks::test(&workspace::root(), &filter),
         Command::Bless => tasks::bless(&mut out),
     };
     match result {
@@ -72,17 +72,6 @@ fn main() -> ExitCode {
             let _ = writeln!(io::stderr(), "error: {error}");
             ExitCode::from(2)
         }
-    }
-}
-
-fn test(words: &[String], out: &mut impl Write) -> io::Result<bool> {
-    let root = workspace::root();
-    match (words.first().map(String::as_str), words.get(1..).unwrap_or_default()) {
-        (Some("all"), []) => tasks::all(&root),
-        (Some("server"), filter) => tasks::server(&root, filter),
-        (Some("area"), [name]) => tasks::area(&root, name),
-        (Some("area"), _) => Err(io::Error::other("name one area, as in `cargo xtask test area ssh`")),
-        _ => tasks::quick(&root, words, out),
     }
 }
 

@@ -9,7 +9,6 @@ mod settings;
 use crate::{finding::Finding, workspace::Workspace};
 
 pub(crate) use metrics::names as metric_names;
-pub(crate) use settings::{GOLDEN as DEFAULTS, names as setting_names};
 
 /// A page as it should be.
 pub(crate) struct Page {

@@ -1,6 +1,6 @@
 //! The contract never loses what a release has promised: `golden/contract.txt` holds every released method, field and enum value.
 //!
-//! `HOLDFAST_BLESS=1 cargo test -p proto` adds what is new. It never drops or changes a line: a client of the release that wrote the
+//! `cargo xtask bless` adds what is new. It never drops or changes a line: a client of the release that wrote the
 //! line still sends it. A line that no release has had yet may be deleted by hand.
 
 use prost::Message as _;

@@ -1,7 +1,7 @@
 //! Generated types keep the traits that programs rely on: `golden/traits.txt` lists them.
 //!
 //! prost derives `Copy`, `Eq` and `Hash` only where all fields allow it. So a new string, list or float is compatible on the wire, and can
-//! still break programs that use the Rust client. `HOLDFAST_BLESS=1 cargo test -p proto` adds new types, and never removes a trait.
+//! still break programs that use the Rust client. `cargo xtask bless` adds new types, and never removes a trait.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

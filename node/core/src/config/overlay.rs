@@ -197,6 +197,6 @@ mod tests {
             return;
         }
         let golden = std::fs::read_to_string(path).unwrap_or_default();
-        assert_eq!(golden, text, "`HOLDFAST_BLESS=1 cargo test -p node-core --lib config`, then `cargo xtask bless`");
+        assert_eq!(golden, text, "`cargo xtask bless`");
     }
 }

@@ -1,7 +1,7 @@
 //! Bytes that outlive a release: every event, a batch, a leaf of every event, the pieces of a state.
 //!
 //! Each file in `tests/golden` holds lines `name: text`. A line that was ever released may not change, or journals and logs of that
-//! release would no longer open. To bless new lines: `HOLDFAST_BLESS=1 cargo test -p node-domain-tests -- golden operations`.
+//! release would no longer open. To bless new lines: `cargo xtask bless`.
 
 use node_domain::command::{Expectation, Founding, TransactChange, TransactItem};
 use node_domain::event::Cause;
@@ -41,7 +41,7 @@ pub(crate) fn assert_golden(name: &str, lines: &[(String, String)]) {
     let golden = read_golden(name);
     for (line, text) in lines {
         let Some((_, released)) = golden.iter().find(|(known, _)| known == line) else {
-            panic!("{line} has no line in golden/{name}.txt: bless it with HOLDFAST_BLESS=1")
+            panic!("{line} has no line in golden/{name}.txt: run `cargo xtask bless`")
         };
         assert_eq!(released, text, "{line} has drifted from what was released (golden/{name}.txt)");
     }

@@ -1,8 +1,9 @@
 // Tests run one after another, and share a cluster and a browser.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
+import { after } from "node:test";
 import { findProgram, launchBrowser, openTab } from "./browser.js";
 import { Cluster } from "./cluster.js";
+import { reportedTest } from "./report.js";
 
 /** This node logs out after `IDLE_SECONDS`. */
 export const IDLE_NODE = 3;
@@ -40,11 +41,12 @@ async function sessionCookie(user) {
  * and `start` starts a cluster of its own.
  */
 export function scenario(name, body, { needs = [], nodes = 1, start, isAlone = Boolean(start) } = {}) {
-  test(name, async (context) => {
+  reportedTest(name, async (context) => {
     const missing = [needs].flat().find((program) => !findProgram(program));
     if (missing) {
       assert(!process.env.CI, `${missing} is missing`);
-      return context.skip(`NOT CHECKED: ${missing} is missing`);
+      context.skip(`NOT CHECKED: ${missing} is missing`);
+      return "skipped";
     }
     await prepare(nodes, isAlone, start);
     const tabs = [];

@@ -10,7 +10,7 @@ use crate::{finding::Finding, workspace::Workspace};
 
 const FOLDER: &str = "node/core/src/config/";
 /// Every setting with its default, a line each.
-pub(crate) const GOLDEN: &str = "node/core/tests/golden/settings.txt";
+const GOLDEN: &str = "node/core/tests/golden/settings.txt";
 
 const HEAD: &str = "\
 # Settings
@@ -32,12 +32,6 @@ Settings of the command line are [options of every command](commands.md#options-
 This page is generated from the doc comments in `node/core/src/config` by `cargo xtask bless`.
 ";
 
-/// Names of all settings, as `table.key`.
-pub(crate) fn names(workspace: &Workspace) -> Result<Vec<String>, Finding> {
-    let tables = tables(workspace)?;
-    Ok(tables.iter().flat_map(|table| table.settings.iter().map(|setting| format!("{}.{}", table.name, setting.name))).collect())
-}
-
 pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
     let golden = workspace.text_of(GOLDEN).unwrap_or_default();
     let defaults: HashMap<&str, &str> = golden.lines().filter_map(|line| line.split_once(": ")).collect();
@@ -51,8 +45,7 @@ pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
                 LeftOut::NotSet => "not set".to_owned(),
                 LeftOut::Default => {
                     let known = defaults.get(name.as_str());
-                    let advice =
-                        || format!("{name} has no line here: `HOLDFAST_BLESS=1 cargo test -p node-core --lib config` adds it");
+                    let advice = || format!("{name} has no line here: `cargo xtask bless` adds it");
                     shown(&setting.name, known.ok_or_else(|| Finding::new("manual", GOLDEN, 0, advice()))?)
                 }
             };

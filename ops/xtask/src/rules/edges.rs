@@ -125,6 +125,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("chaos", Some(&["proto-client", "chaos-history", "chaos-rig"])),
     ("ops-bench", Some(&["proto-client", "storage-crypto", "storage", "chaos-history", "chaos-rig"])),
     ("cluster-tests", None),
+    ("ops-testrunner-features", None),
 ];
 
 /// What the pure crate may not use: they bring a clock, chance, threads, a disk or a network.

@@ -1,4 +1,4 @@
-//! The bytes of every event of identities, and of every piece. `HOLDFAST_BLESS=1 cargo test -p node-domain-tests -- golden` blesses new ones.
+//! The bytes of every event of identities, and of every piece. `cargo xtask bless` blesses new ones.
 
 use super::*;
 use crate::golden::assert_golden;
