@@ -129,6 +129,6 @@ if __name__ == "__main__":
     parser.add_argument("--step", action="store_true", help="wait for Enter before each command")
     options = parser.parse_args()
     print("== Starting three voters and three standbys.", flush=True)
-    machines = Cluster(3, *testkit.RAFT_TIMEOUTS)
+    machines = Cluster(3)
     with testkit.Regions(machines) as started:
         rehearse(started, Operator(machines, options.step))

@@ -17,6 +17,7 @@ new=$(cd "$2" && pwd)
 if [ -d "$1" ]; then old=$(cd "$1" && pwd); else old=$("$(dirname "$(realpath "$0")")/../../ops/released/build.sh" "$1"); fi
 await_seconds=120
 . "$(dirname "$(realpath "$0")")/../testkit/kit.sh"
+export TESTKIT_SHIPPED_DEFAULTS=1
 required='from now on.* prove that they hold the'
 members=(1 2 3) settings=() callers=() has_sso=false
 declare -A entities

@@ -1,7 +1,4 @@
-"""What the tests of audit evidence share. It extends the harness of the command line's tests.
-
-HOLDFAST_BIN=target/debug python3 -m unittest discover -s cluster-tests/evidence
-"""
+"""What the tests of audit evidence share. It extends the harness of the command line's tests."""
 
 import hashlib
 import sys

@@ -103,7 +103,7 @@ class Examples(unittest.TestCase):
         return example
 
     def survives_the_loss_of_the_leader(self, command, folder):
-        cluster, flowing = self.enterContext(Cluster(3)), threading.Event()
+        cluster, flowing = self.enterContext(Cluster(3, shipped_defaults=True)), threading.Event()
         flowing.set()
         example = self.start(command, folder, cluster, flowing)
 

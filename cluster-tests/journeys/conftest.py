@@ -49,9 +49,9 @@ def company(tmp_path_factory):
 
 
 @contextmanager
-def running_company(home, more_people, more_groups, *more_settings):
+def running_company(home, more_people, more_groups):
     require(Company.missing())
-    settings = [f"journal.stream_directory={home}/siem", "journal.copy_every_ms=500", *more_settings]
+    settings = [f"journal.stream_directory={home}/siem", "journal.copy_every_ms=500"]
     with Company(*settings, people=[*PEOPLE, *more_people], groups={**GROUPS, **more_groups}, home=home) as company:
         company.login(ADMIN)
         yield company

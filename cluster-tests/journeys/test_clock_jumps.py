@@ -54,7 +54,7 @@ def node(tmp_path_factory):
     require(FakeClock.missing())
     home = tmp_path_factory.mktemp("jump")
     backups = [f"backup.to={home}/backups", "backup.keep=1", "backup.full_every_ms=3000", "backup.incremental_every_ms=0"]
-    with FakeClock() as clock, Node(1, *backups, "login.password_memory_kib=8192", home=home) as node:
+    with FakeClock() as clock, Node(1, *backups, home=home) as node:
         node.sh(SET_UP)
         node.totp = json.loads(node.run("user", "totp", "enrol", "ana", "-o", "json"))["uri"]
         node.sh(f"holdfast user totp confirm ana {totp_code(node.totp)}")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from conftest import require
-from testkit import IS_DRILL, RAFT_TIMEOUTS, Cluster, Company, Person, until
+from testkit import IS_DRILL, Cluster, Company, Person, until
 from testkit.cluster import node_flags
 
 # A test of the CLI keeps this file equal to its commands.
@@ -91,8 +91,8 @@ def olga(tmp_path_factory):
     """The tests share one cluster, and those that damage it come last."""
     require(Company.missing())
     home, people = tmp_path_factory.mktemp("one-address"), [Person("olga", "oidc", ["operators"])]
-    kind, settings = (Company, RAFT_TIMEOUTS) if IS_DRILL else (QuickCompany, ())
-    with kind(*settings, people=people, groups={"operators": [PERMISSIONS]}, home=home) as company:
+    kind = Company if IS_DRILL else QuickCompany
+    with kind(people=people, groups={"operators": [PERMISSIONS]}, home=home) as company:
         if IS_DRILL:
             company.sh("olga", f"{company.login_command('olga')} --out token")
         yield Operator(company)

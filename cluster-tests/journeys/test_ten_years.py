@@ -9,7 +9,7 @@ import test_journeys as journeys
 from conftest import require, running_company, running_team
 from list_operator import Operator
 from team import ADMIN
-from testkit import IS_DRILL, RAFT_TIMEOUTS, FakeClock, until
+from testkit import IS_DRILL, FakeClock, until
 from time_travel import set_clock
 
 ALL_VISITS = range(13, 3654, 28)
@@ -29,7 +29,7 @@ def clock():
 
 @pytest.fixture
 def team(clock, issuer, tmp_path):
-    with running_company(tmp_path, [], {}, *RAFT_TIMEOUTS) as company, running_team(company, issuer) as team:
+    with running_company(tmp_path, [], {}) as company, running_team(company, issuer) as team:
         team.role_id = team.json(ADMIN, "holdfast machine create billing --policy shop")["role_id"]
         team.sh(
             ADMIN,

@@ -6,13 +6,14 @@ import os
 import shutil
 import unittest
 
-from testkit import BIN, REPOSITORY, OpenBao, node_flags, until
+from testkit import BIN, BUSY_MACHINE, REPOSITORY, OpenBao, node_flags, until
 from testkit.api_server import ApiServer, Etcd
 from testkit.local_pod import LocalPod
 
 CHART = REPOSITORY / "ops/deploy/kubernetes/holdfast"
 CONFIG = "/etc/holdfast/holdfast-0/holdfast.toml"
-TIMEOUTS = {"replication": {"heartbeat_ms": 200, "election_min_ms": 800, "election_max_ms": 1400}}
+TIMING = dict(setting.removeprefix("replication.").split("=") for setting in BUSY_MACHINE if setting.startswith("replication."))
+TIMEOUTS = {"replication": {name: int(value) for name, value in TIMING.items()}}
 EVERYTHING = {
     "enabled": True,
     "settings": {"backup.to": "/backups", "seal.vault_role": "holdfast"},

@@ -22,8 +22,7 @@ class Cluster(testkit.Cluster):
     """Its commands work on the environment production, and ask for no confirmation."""
 
     def __init__(self, size: int, *settings: str, **options: Any) -> None:
-        # Passwords are hashed at low priority. With the default cost, a login misses its deadline beside a dozen busy nodes.
-        super().__init__(size, *dict.fromkeys([*settings, "login.password_memory_kib=8192"]), **options)
+        super().__init__(size, *dict.fromkeys(settings), **options)
         self.variables.update(HOLDFAST_ENV="production", HOLDFAST_YES="1")
         # What `holdfastd restore` reported, if the cluster came from one.
         self.report: dict[str, Any] = {}

@@ -7,8 +7,6 @@ from contextlib import suppress
 from support import Case, until
 
 LOG_BYTES_MAX = 4 << 20
-# On a busy machine, the defaults could make the frozen follower the leader once it has caught up.
-TIMEOUTS = ("replication.election_min_ms=4000", "replication.election_max_ms=6000")
 
 
 def log_bytes(cluster, node):
@@ -21,7 +19,7 @@ def log_bytes(cluster, node):
 
 class LogAndHealth(Case):
     def test_a_failed_backup_and_a_frozen_follower_neither_grow_the_log_nor_pass_as_healthy(self):
-        cluster = self.cluster(f"replication.log_bytes_max={LOG_BYTES_MAX}", "backup.continuous_every_ms=200", *TIMEOUTS, size=3)
+        cluster = self.cluster(f"replication.log_bytes_max={LOG_BYTES_MAX}", "backup.continuous_every_ms=200", size=3)
         self.break_location(cluster)
         frozen = 2 if cluster.leader() == 3 else 3
         cluster.nodes[frozen].send_signal(signal.SIGSTOP)

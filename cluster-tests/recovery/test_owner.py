@@ -6,7 +6,7 @@ import time
 from unittest import mock, skipUnless
 
 from support import Case, until
-from testkit import IS_DRILL, RAFT_TIMEOUTS, buckets
+from testkit import IS_DRILL, buckets
 
 FAST = ("backup.continuous_every_ms=100", "journal.copy_every_ms=200")
 DIVERGED = "a diverged history"
@@ -33,7 +33,7 @@ class Directory(Case):
 
     @slow
     def test_a_follower_reports_that_its_location_is_not_the_leaders(self):
-        cluster = self.cluster(*FAST, *RAFT_TIMEOUTS, size=3)
+        cluster = self.cluster(*FAST, size=3)
         first = cluster.leader()
         cluster.kill(first)
         cluster.put("app/key", "under the next leader")
@@ -107,7 +107,7 @@ class BucketWithoutDeletion(Case):
 
     @slow
     def test_idle_requests_are_few_however_many_files_there_are(self):
-        self.cluster(*RAFT_TIMEOUTS, size=3)
+        self.cluster(size=3)
         self.add_old_files()
         # The last audit records are copied within 10 s. The window then holds one check and three renewals.
         time.sleep(11)

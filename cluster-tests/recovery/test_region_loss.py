@@ -9,7 +9,7 @@ class RegionLoss(Case):
     def setUp(self):
         super().setUp()
         self.postgres = self.enterContext(testkit.Postgres())
-        self.holdfast = Cluster(3, *testkit.RAFT_TIMEOUTS, home=self.home)
+        self.holdfast = Cluster(3, home=self.home)
         self.regions = regions = testkit.Regions(self.holdfast)
         self.hold = self.home / "hold"
         self.hold.mkdir()

@@ -16,15 +16,13 @@ from testkit import Cluster, Regions
 
 STANDBY = "holdfast cluster standby"
 SWITCH = f"{STANDBY} switch --yes --to"
-# A switch is refused if answers are slow compared with these, as they can be on a busy machine. The heartbeat is the default.
-TIMEOUTS = ("replication.election_min_ms=800", "replication.election_max_ms=1000")
 
 
 class StandbyCase(Case):
     size, round_trip = 1, 0.0
 
     def start_cluster(self):
-        self.regions = self.enterContext(Regions(Cluster(self.size, *TIMEOUTS), self.size, self.round_trip))
+        self.regions = self.enterContext(Regions(Cluster(self.size), self.size, self.round_trip))
         self.regions.use(self.regions.cluster.ids)
         return self.regions.cluster
 

@@ -18,7 +18,10 @@ use tokio::time::timeout;
 /// How long a cluster may take to be ready, on a busy machine.
 pub const READY: Duration = Duration::from_secs(60);
 
-/// Settings with which a leader stays one on a busy machine, too, unless something else deposes it.
+/// The settings that all test kits give their nodes, so that a busy machine fails no test.
+const BUSY_MACHINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/testkit/busy-machine.conf");
+
+/// For tests that stall nodes for seconds on purpose, and need the leader to outlast that.
 pub const PATIENT: [&str; 2] = ["replication.election_min_ms=4000", "replication.election_max_ms=6000"];
 
 /// A node fills segments with zeros before it needs them, and reads the newest whenever it starts. The usual ones have 16 MiB.
@@ -33,6 +36,8 @@ pub struct ProcessCluster {
     plans: Vec<NodePlan>,
     homes: Vec<PathBuf>,
     children: Vec<Option<Server>>,
+    /// Given to every node, before its own `settings`.
+    base_settings: Vec<String>,
     settings: Vec<Vec<String>>,
     programs: Vec<Vec<String>>,
     variables: Vec<(String, String)>,
@@ -86,7 +91,16 @@ impl ProcessCluster {
         let children = plans.iter().map(|_| None).collect();
         let programs = plans.iter().map(|_| SERVER.map(str::to_owned).to_vec()).collect();
         let homes = plans.iter().map(|plan| kit::node_directory(&kit, plan.id)).collect();
-        ProcessCluster { kit, plans, homes, children, settings, programs, variables: Vec::new(), open_files: None }
+        let base = std::fs::read_to_string(BUSY_MACHINE).expect("the test kit has its settings");
+        let base_settings = base.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect();
+        ProcessCluster { kit, plans, homes, children, base_settings, settings, programs, variables: Vec::new(), open_files: None }
+    }
+
+    /// Keeps the shipped election timeouts and password hash cost, for tests of timing and failover.
+    #[must_use]
+    pub fn with_shipped_defaults(mut self) -> ProcessCluster {
+        self.base_settings.clear();
+        self
     }
 
     /// A variable in the environment of every node that is started from now on, or none.
@@ -279,7 +293,8 @@ impl ProcessCluster {
             }
         };
         // What a test sets comes later, and counts.
-        let settings = [SHORT_SEGMENTS].into_iter().chain(self.settings[node].iter().map(String::as_str));
+        let settings =
+            [SHORT_SEGMENTS].into_iter().chain(self.base_settings.iter().chain(&self.settings[node]).map(String::as_str));
         command.current_dir(self.home(node)).args(arguments).args(node_arguments(&self.home(node), settings));
         // Parsing the system's trust store takes long in a debug build, and no test reaches a public server.
         command.env("SSL_CERT_FILE", concat!(env!("CARGO_MANIFEST_DIR"), "/testkit/trust-store.crt")).env_remove("SSL_CERT_DIR");

@@ -3,7 +3,7 @@
 Python imports this package, shell scripts source kit.sh, and the browser tests run `python3 -m testkit`.
 """
 
-from .cluster import RAFT_TIMEOUTS, Cluster, node_flags
+from .cluster import BUSY_MACHINE, Cluster, node_flags
 from .company import Company, Person
 from .fake_clock import FakeClock
 from .guide import Guide
@@ -18,8 +18,8 @@ from .witness import FakeWitness, LiteWitness
 
 __all__ = [
     "BIN",
+    "BUSY_MACHINE",
     "IS_DRILL",
-    "RAFT_TIMEOUTS",
     "REPOSITORY",
     "TIED",
     "TOOLS",

@@ -29,7 +29,7 @@ match sys.argv[1:]:
     case ["create", home, size, *flags]:
         print(*Cluster(int(size), home=Path(home), flags=flags).addresses)
     case ["node", home, node, *settings]:
-        cluster = Cluster(0, *settings, home=Path(home))
+        cluster = Cluster(0, *settings, home=Path(home), shipped_defaults="TESTKIT_SHIPPED_DEFAULTS" in os.environ)
         with cluster.log(int(node)).open("ab") as log:
             os.dup2(log.fileno(), 1)
             os.dup2(log.fileno(), 2)

@@ -17,8 +17,7 @@ from .fake_clock import FakeClock
 from .processes import BIN, TIED, free_ports, until
 
 TRUST_STORE = str(Path(__file__).with_name("trust-store.crt"))
-# With the defaults, nodes on a busy machine spend their time on elections, and a switch to the standbys is refused.
-RAFT_TIMEOUTS = ("replication.heartbeat_ms=200", "replication.election_min_ms=1000", "replication.election_max_ms=1500")
+BUSY_MACHINE: list[str] = re.findall(r"(?m)^\w.*", Path(__file__).with_name("busy-machine.conf").read_text())
 
 
 def node_flags(ids: Iterable[int]) -> list[str]:
@@ -30,11 +29,20 @@ class Cluster:
     """Creates `home`/kit with these `flags` of `holdfastd kit`, unless it exists. Settings are `name=value`.
 
     `start` or a `with` block starts the nodes. Without `home`, the files are temporary.
+    Nodes get the settings of busy-machine.conf. Benchmarks, and tests of timing and failover, ask for `shipped_defaults`.
     """
 
     def __init__(
-        self, size: int, *settings: str, home: Path | None = None, programs: Path = BIN, first: int = 1, flags: Sequence[str] = ()
+        self,
+        size: int,
+        *settings: str,
+        home: Path | None = None,
+        programs: Path = BIN,
+        first: int = 1,
+        flags: Sequence[str] = (),
+        shipped_defaults: bool = False,
     ) -> None:
+        self.base_settings = [] if shipped_defaults else BUSY_MACHINE
         self.ids, self.settings, self.programs = range(first, first + size), list(settings), programs
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
         # Added to the environment of a node at its next start.
@@ -98,7 +106,7 @@ class Cluster:
         return json.loads(self.run("cluster", "status", "-o", "json"))["leader_id"]
 
     def command(self, node: int) -> list[str]:
-        settings = [f"--set={setting}" for setting in self.settings]
+        settings = [f"--set={setting}" for setting in (*self.base_settings, *self.settings)]
         return [*TIED, str(self.programs / "holdfastd"), "server", "--config", str(self.config(node)), *settings]
 
     def launch(self, *nodes: int) -> None:

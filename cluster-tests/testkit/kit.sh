@@ -5,10 +5,14 @@ set -euo pipefail
 root=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
 target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
 bin=$(realpath -m "${HOLDFAST_BIN:-$target/${cargo_profile:-debug}}")
+main_script=$(realpath -m -- "$0")
 cd "$root"
 home=$(mktemp -d) nodes=()
 export PYTHONPATH=$root/cluster-tests${PYTHONPATH:+:$PYTHONPATH} XDG_STATE_HOME=$home/state
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE HOLDFAST_ADDR
+# `start_node` gives nodes these settings, unless TESTKIT_SHIPPED_DEFAULTS is exported. Benchmarks measure what is shipped.
+mapfile -t busy_machine < <(grep '^[a-z]' cluster-tests/testkit/busy-machine.conf)
+[[ $main_script != "$root"/ops/bench/* ]] || export TESTKIT_SHIPPED_DEFAULTS=1
 
 cleanup() {
     # shellcheck disable=SC2046 # each number is a word
@@ -77,9 +81,6 @@ start_cluster() {
     for node in "${!urls[@]}"; do start_node "$node" "${@:2}"; done
     testkit wait "$home" "${!urls[@]}"
 }
-
-# With the default cost, hashing a password can take longer than a request may on a busy machine.
-cheap_hashes=login.password_memory_kib=64
 
 # start_dev [SETTING...]: runs `holdfastd dev` in $home/dev. `address` is the first node's URL.
 # shellcheck disable=SC2120 # the settings are optional

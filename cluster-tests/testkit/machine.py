@@ -7,7 +7,7 @@ import threading
 from collections.abc import Mapping
 from pathlib import Path
 
-from .cluster import RAFT_TIMEOUTS, TRUST_STORE
+from .cluster import BUSY_MACHINE, TRUST_STORE
 from .company.people import PASSWORD
 from .processes import BIN, TIED, free_ports
 from .terminal import Terminal
@@ -60,8 +60,7 @@ class Machine:
             "holdfastd",
             "server",
             f"--config={self.settings}/holdfast.toml",
-            "--set=login.password_memory_kib=8192",
-            *(f"--set={setting}" for setting in RAFT_TIMEOUTS),
+            *(f"--set={setting}" for setting in BUSY_MACHINE),
         ]
         variables = self.variables | {"SSL_CERT_FILE": TRUST_STORE, "SSL_CERT_DIR": ""}
         with open(self._requests) as requests, (self.home / "node.log").open("ab") as log:

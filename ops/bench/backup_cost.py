@@ -26,7 +26,7 @@ class Run(NamedTuple):
 
 class Cluster(testkit.Cluster):
     def __init__(self, home: Path, *settings: str) -> None:
-        super().__init__(3, f"backup.to={home}/backups", *settings, home=home)
+        super().__init__(3, f"backup.to={home}/backups", *settings, home=home, shipped_defaults=True)
         self.health_ports = dict(zip(self.ids, testkit.free_ports(3), strict=True))
 
     def command(self, node: int) -> list[str]:

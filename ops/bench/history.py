@@ -92,7 +92,11 @@ def compare(name: str, question: str, nodes: list[Node]) -> float:
 
 
 def main(logins: int) -> bool:
-    with testkit.FakeClock() as clock, testkit.Cluster(1) as short, testkit.Cluster(1) as long:
+    with (
+        testkit.FakeClock() as clock,
+        testkit.Cluster(1, shipped_defaults=True) as short,
+        testkit.Cluster(1, shipped_defaults=True) as long,
+    ):
         nodes = [Node(short), Node(long)]
         for week in range(1, 10 * WEEKS + 1):
             clock.set(7 * week)

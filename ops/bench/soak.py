@@ -44,7 +44,7 @@ class Cluster(testkit.Cluster):
     """Three nodes as processes on this machine."""
 
     def __init__(self, folder, home, hour):
-        super().__init__(len(NODES), home=home, programs=folder)
+        super().__init__(len(NODES), home=home, programs=folder, shipped_defaults=True)
         self.backups = os.path.join(self.home, "backups")
         self.settings = [f"{name}={value}" for name, value in self.short_days(hour).items()]
         self.health_ports = dict(zip(NODES, testkit.free_ports(len(NODES))))

@@ -150,10 +150,10 @@ def measure_promotion(regions: testkit.Regions, secrets: int) -> float:
 
 
 def main(seconds: int = 30, secrets: int = 100_000, rate: int = 200) -> int:
-    with testkit.Regions(testkit.Cluster(3), round_trip=ROUND_TRIP) as regions:
+    with testkit.Regions(testkit.Cluster(3, shipped_defaults=True), round_trip=ROUND_TRIP) as regions:
         if seconds == 0:
             return int(measure_promotion(regions, secrets) >= PROMOTION_SECONDS_MAX)
-        with testkit.Cluster(3) as control:
+        with testkit.Cluster(3, shipped_defaults=True) as control:
             lag = measure_lag(regions, control, seconds, rate)
             regions.link.round_trip = SLOW_ROUND_TRIP
             slow, _ = compare("slow standbys, 800 ms away", [regions.cluster, control], seconds, rate)

@@ -9,6 +9,7 @@ for area in "${areas[@]}"; do . "$here/areas/$area.sh"; done
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE HOLDFAST_ADDR HOLDFAST_ENV
 export HOLDFAST_YES=true HOLDFAST_TIMEOUT=30s
 nodes=() witness=''
+mapfile -t busy_machine < <(grep '^[a-z]' "$here/../../cluster-tests/testkit/busy-machine.conf")
 
 end_nodes() {
     for node in "${nodes[@]}" $witness; do kill "$node" 2> /dev/null || true; done
@@ -25,10 +26,8 @@ start_nodes() {
         eventually grep -qs '^ready$' witness.log || return
         set -- "$@" HOLDFAST_CHECKPOINTS_EVERY_MS=3600000 "HOLDFAST_CHECKPOINTS_WITNESSES=$PWD/kept/witness/policy"
     fi
-    # With the default timeouts, nodes that get little processor time lose their leader.
-    local timeouts=(HOLDFAST_REPLICATION_{HEARTBEAT_MS=200,ELECTION_MIN_MS=1500,ELECTION_MAX_MS=2500})
     for node in kit/node?; do
-        env "${timeouts[@]}" "$@" "$bin/holdfastd" server --config "$node/holdfast.toml" > "${node#kit/}.log" 2>&1 &
+        env "$@" "$bin/holdfastd" server --config "$node/holdfast.toml" "${busy_machine[@]/#/--set=}" > "${node#kit/}.log" 2>&1 &
         nodes+=($!)
     done
     eventually "$bin/holdfast" cluster status > status 2>&1

@@ -42,7 +42,7 @@ def main() -> int:
     # SIGTERM ends this program by an exception, so that it stops the nodes.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     settings = [f"tls.client_ca={os.environ['LOGINS']}/clients.pem", "log.level=warn"]
-    cluster, kills = Cluster(3, *settings, programs=Path(sys.argv[1]), home=Path(sys.argv[2])), int(sys.argv[3])
+    cluster, kills = Cluster(3, *settings, programs=Path(sys.argv[1]), home=Path(sys.argv[2]), shipped_defaults=True), int(sys.argv[3])
     works = [Work(shlex.split(command)) for command in sys.argv[4:]]
     stop, killed = threading.Event(), 0
     threads = [threading.Thread(target=work.run, args=(stop,)) for work in works]

@@ -17,8 +17,6 @@ import testkit
 NODES = (1, 2, 3)
 # How long one node has for an answer before another is asked.
 ANSWER_SECONDS = 4.0
-# Long election timeouts, so that a busy machine alone deposes no leader.
-PATIENT = ("replication.election_min_ms=1500", "replication.election_max_ms=2500")
 
 
 class Refused(Exception):
@@ -34,7 +32,7 @@ class Cluster(testkit.Cluster):
     """The nodes, and a client of all of them with the first token."""
 
     def __init__(self, programs: Path, home: Path, variables: dict[str, str]) -> None:
-        super().__init__(len(NODES), *PATIENT, home=home, programs=programs)
+        super().__init__(len(NODES), home=home, programs=programs)
         self.token, self.context = self.root_token, ssl.create_default_context(cafile=self.ca_file)
         self.held_at = home / "hold"
         self.held_at.mkdir()

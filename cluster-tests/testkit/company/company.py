@@ -25,8 +25,6 @@ SETTINGS = (
     "http.trusted_proxies=127.0.0.1",
     "journal.keep_ms=1",
     f"storage.segment_bytes={set_up.SEGMENT_BYTES}",
-    # Hashing at full strength takes seconds in a debug build.
-    "login.password_memory_kib=8192",
 )
 
 

@@ -24,7 +24,7 @@ fn seed() -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn killing_the_leader_under_load_loses_no_acknowledged_write_and_no_record_of_a_read() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     cluster.start_all();
     let mut leader = cluster.ready().await;
     let client = cluster.client(None).await;
@@ -47,7 +47,7 @@ async fn killing_the_leader_under_load_loses_no_acknowledged_write_and_no_record
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopped_node_answers_what_is_under_way_and_hands_leadership_over() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     cluster.start_all();
     let leader = cluster.ready().await;
     let workload = Workload::start(&[cluster.client(None).await], WRITERS, READERS, History::default());
@@ -66,7 +66,7 @@ async fn a_stopped_node_answers_what_is_under_way_and_hands_leadership_over() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_after_a_snapshot_that_ends_with_reads_rebuilds_no_database() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1).with_shipped_defaults();
     cluster.start_all();
     cluster.ready().await;
     let workload = Workload::start(&[cluster.client(None).await], 1, 1, History::default());
@@ -92,7 +92,7 @@ mod repeated {
     async fn killing_all_nodes_at_once_loses_nothing_acknowledged() {
         let mut chance = ChaCha8Rng::seed_from_u64(seed());
         let directory = tempfile::tempdir().unwrap();
-        let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+        let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         let mut history = History::default();
         let kills = rounds("HOLDFAST_KILLS", 20);
         for _ in 0..kills {
@@ -126,7 +126,7 @@ mod repeated {
                 }
             }
         }
-        let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+        let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         cluster.set("storage.segment_bytes=2097152");
         // Small enough that snapshots and purges happen while the power goes.
         cluster.set("replication.snapshot_entries=400");

@@ -87,7 +87,7 @@ mod slow {
     async fn a_user_of_a_database_works_until_its_lease_ends_though_the_leader_dies() {
         let Some(database) = Postgres::start() else { return };
         let directory = tempfile::tempdir().unwrap();
-        let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+        let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         let hold = directory.path().join("hold");
         std::fs::create_dir(&hold).unwrap();
         cluster.set_variable("HOLDFAST_HOLD", hold.to_str());

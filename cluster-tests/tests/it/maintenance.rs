@@ -125,7 +125,7 @@ mod timed {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_leader_whose_disk_hangs_makes_way_and_comes_back_when_it_writes_again() {
         let directory = tempfile::tempdir().unwrap();
-        let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+        let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         let mut disks = Vec::new();
         for node in 0..3 {
             match LoopDisk::create(directory.path(), &format!("disk{node}"), 512) {

@@ -1,7 +1,7 @@
 //! Read nodes join, serve, leave and are removed without an operator; and which responses name the leader.
 
 use crate::seal::{get, put};
-use cluster_tests::processes::{PATIENT, ProcessCluster, READY};
+use cluster_tests::processes::{ProcessCluster, READY};
 use cluster_tests::waiting::{found, until};
 use futures::TryStreamExt;
 use proto::v1;
@@ -74,7 +74,7 @@ async fn assert_hints(cluster: &ProcessCluster, leader: usize, read_node: usize)
 async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
-    PATIENT.into_iter().chain(["scaling.remove_after_ms=5000"]).for_each(|setting| cluster.set(setting));
+    cluster.set("scaling.remove_after_ms=5000");
     cluster.start_all();
     let leader = cluster.ready().await;
     let client = cluster.client(Some(leader)).await;

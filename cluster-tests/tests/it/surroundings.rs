@@ -153,7 +153,7 @@ mod timed {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_client_goes_on_to_the_next_node_when_one_hangs() {
         let directory = tempfile::tempdir().unwrap();
-        let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+        let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         cluster.start_all();
         let leader = cluster.ready().await;
         let hung = (leader + 1) % 3;
@@ -176,8 +176,6 @@ mod timed {
     async fn the_clone_of_a_member_disturbs_nobody() {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3);
-        // With timeouts this long, a busy machine alone causes no election.
-        ["replication.election_min_ms=1500", "replication.election_max_ms=2500"].iter().for_each(|setting| cluster.set(setting));
         cluster.start_all();
         let member = (cluster.ready().await + 1) % 3;
         cluster.signal(member, libc::SIGTERM);

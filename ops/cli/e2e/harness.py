@@ -1,7 +1,4 @@
-"""One real node for all tests in this folder, and a base class that runs `holdfast` against it.
-
-HOLDFAST_BIN=target/debug python3 -m unittest discover -s ops/cli/e2e
-"""
+"""One real node for all tests in this folder, and a base class that runs `holdfast` against it."""
 
 import functools
 import json
@@ -33,13 +30,11 @@ def openssl(folder: Path, line: str, data: bytes = b"") -> bytes:
 class Cluster(testkit.Cluster):
     """A running cluster that trusts the client certificates of `client-ca.pem`. `$HOME` in a setting is its folder."""
 
-    def __init__(self, size: int, *settings: str) -> None:
-        super().__init__(size)
+    def __init__(self, size: int, *settings: str, shipped_defaults: bool = False) -> None:
+        super().__init__(size, shipped_defaults=shipped_defaults)
         key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
         openssl(self.home, f"req -x509 {key} -subj /CN=clients -keyout client-ca.key -out client-ca.pem")
-        # With the default cost, hashing takes most of the time of a test that logs in.
-        common = ("tls.client_ca=$HOME/client-ca.pem", "login.password_memory_kib=8192")
-        self.settings = [setting.replace("$HOME", str(self.home)) for setting in (*common, *settings)]
+        self.settings = [setting.replace("$HOME", str(self.home)) for setting in ("tls.client_ca=$HOME/client-ca.pem", *settings)]
         self.start()
 
 

@@ -17,9 +17,8 @@ PASSWORD = "correct horse battery"
 
 @functools.cache
 def proxied_cluster():
-    cheap_hashes = ("login.password_memory_kib=64", "login.password_passes=1", "login.password_lanes=1")
     proxies = (f"http.trusted_proxies={PROXY},10.9.0.0/16", f"http.proxy_protocol_from={BALANCER}")
-    return Cluster(1, f"http.public_url={PUBLIC_URL}/", *proxies, "log.level=debug", *cheap_hashes)
+    return Cluster(1, f"http.public_url={PUBLIC_URL}/", *proxies, "log.level=debug")
 
 
 class ProxyCase(CommandCase):

@@ -35,7 +35,7 @@ class AgentCase(Case):
 
 class Failover(AgentCase):
     def start_cluster(self) -> Cluster:
-        cluster = Cluster(3)
+        cluster = Cluster(3, shipped_defaults=True)
         self.addCleanup(cluster.kill, *cluster.ids)
         return cluster
 

@@ -14,8 +14,7 @@ PASSWORD = "lantern orbit quilt seventeen"
 
 @functools.cache
 def cluster() -> Cluster:
-    # These tests hash many passwords, which is slow at the default cost.
-    return Cluster(1, "login.password_memory_kib=64", "login.password_passes=1", "login.password_lanes=1")
+    return Cluster(1)
 
 
 def totp(uri: str) -> str:

@@ -7,7 +7,7 @@ from harness import Case, until
 
 WATCH = "holdfast run --prefix $APP --watch"
 SLEEPER = "sh -c 'echo up $KEY $HOLDFAST_TOKEN; exec sleep 600'"
-# After SIGTERM it exits as soon as the file `drained` exists.
+# After SIGTERM it exits as soon as the file `drained` exists. It is for bash: dash can lose a signal while it starts `sleep`.
 SERVER = """
 trap 'echo draining; stopping=1' TERM
 for name in WINCH ALRM TTIN USR1; do trap "echo got $name" $name; done
@@ -22,7 +22,7 @@ class Supervisor(Case):
         super().setUp()
         self.put("key", "one")
 
-    def serve(self, program: str = "sh server"):
+    def serve(self, program: str = "bash server"):
         self.write("server", SERVER)
         process = self.spawn(f"{WATCH} --stop-timeout 5m -- {program}")
         self.addCleanup(self.write, "drained", "")
@@ -50,7 +50,7 @@ class Supervisor(Case):
         self.assertEqual((process.wait(90), self.read("log").count("up "), self.read("log").count("draining")), (7, 1, 1))
 
     def test_a_stop_reaches_the_server_below_a_shell(self):
-        process = self.serve("sh -c 'sh server; true'")
+        process = self.serve("sh -c 'bash server; true'")
         self.write("drained", "")
         process.terminate()
         self.assertEqual((process.wait(90), "finished" in self.read("log")), (-signal.SIGTERM, True))

@@ -73,7 +73,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=1000)
     rounds = parser.parse_args().rounds
-    with Cluster(1) as cluster:
+    with Cluster(1, shipped_defaults=True) as cluster:
         return 0 if measure(cluster, rounds) else 1
 
 

@@ -130,7 +130,7 @@ def main() -> int:
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
     settings = [f"limits.streams_per_principal={options.watchers}"]
-    with Cluster(3, *settings) as cluster:
+    with Cluster(3, *settings, shipped_defaults=True) as cluster:
         reads = not options.events_only
         is_met = asyncio.run(measure(cluster, options.watchers, options.sdk, options.changes, options.interval, reads))
     return 0 if is_met else 1

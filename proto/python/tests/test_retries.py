@@ -66,7 +66,7 @@ def test_throttled_requests_wait_and_a_sealed_node_is_skipped(tmp_path, cluster)
 
 
 def test_writes_watches_and_the_cache_survive_the_death_of_the_leader(tmp_path):
-    with Cluster(3, home=tmp_path) as cluster, contextlib.ExitStack() as stack:
+    with Cluster(3, home=tmp_path, shipped_defaults=True) as cluster, contextlib.ExitStack() as stack:
         leader = cluster.leader()
         options = {"profile": cluster.profile, "environment": "development", "cache_ttl": 3600, "timeout": 30}
         writer, reader = (stack.enter_context(holdfast.Client(**options)) for _ in range(2))

@@ -42,7 +42,7 @@ def p99(runs):
 
 class Outage(StoreCase):
     def start_cluster(self):
-        cluster = Cluster(3)
+        cluster = Cluster(3, shipped_defaults=True)
         self.addCleanup(cluster.kill, *cluster.ids)
         return cluster
 

@@ -61,7 +61,7 @@ def write_plainly(url):
 
 class Sync(StoreCase):
     def start_cluster(self):
-        cluster = Cluster(NODES)
+        cluster = Cluster(NODES, shipped_defaults=True)
         self.addCleanup(cluster.kill, *cluster.ids)
         return cluster
 

@@ -24,7 +24,7 @@ SECRETS_PER_ROUTE = 3
 
 @functools.cache
 def three_nodes():
-    return Cluster(3)
+    return Cluster(3, shipped_defaults=True)
 
 
 class Run:

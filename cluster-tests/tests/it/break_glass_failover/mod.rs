@@ -28,7 +28,7 @@ struct Team {
 async fn with_the_leader_killed_at_each_step_a_grant_starts_once_ends_on_time_and_is_cleaned_up() {
     let directory = tempfile::tempdir().unwrap();
     let keys = directory.path();
-    let mut api = Api::start(ProcessCluster::prepare(keys, 3)).await;
+    let mut api = Api::start(ProcessCluster::prepare(keys, 3).with_shipped_defaults()).await;
     let team = set_up(&api, keys).await;
 
     let asked = json!({ "profile": "db", "reason": "the orders database is down" });

@@ -41,8 +41,6 @@ async fn one_port_speaks_grpc_and_both_versions_of_http() {
 /// One node that runs, and what every request to its API has.
 async fn world(directory: &std::path::Path) -> (ProcessCluster, String) {
     let mut cluster = ProcessCluster::prepare(directory, 1);
-    // With the default, hashing takes most of the time of a test that logs in often.
-    cluster.set("login.password_memory_kib=8192");
     cluster.start_all();
     cluster.ready().await;
     // Health learns of it a moment later.

@@ -46,7 +46,7 @@ async fn says(cluster: &ProcessCluster, node: usize, grpc: Code, http: [(&str, u
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_without_followers_says_at_once_that_another_node_is_to_be_asked() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     cluster.start_all();
     let leader = cluster.ready().await;
     (0..3).filter(|node| *node != leader).for_each(|node| cluster.kill(node));
@@ -89,7 +89,7 @@ async fn a_sealed_node_and_one_that_is_asked_too_much_say_so_at_once() {
     says(&cluster, 0, Code::Unavailable, answers).await;
 
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1).with_shipped_defaults();
     cluster.set("limits.requests_per_second=1");
     cluster.start_all();
     cluster.ready().await;
@@ -126,7 +126,7 @@ async fn a_stranger_with_half_a_request_keeps_no_node_from_being_sealed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_knows_one_node_waits_there_for_the_next_leader() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     // An election that takes longer than callers wait who know other nodes.
     cluster.set("replication.election_min_ms=1000");
     cluster.set("replication.election_max_ms=1200");

@@ -21,13 +21,10 @@ struct World {
     directory: tempfile::TempDir,
 }
 
-/// Three nodes whose passwords cost little.
+/// Three nodes with these settings.
 async fn world(settings: &[String]) -> World {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
-    for setting in ["login.password_memory_kib=64", "login.password_passes=1", "login.password_lanes=1"] {
-        cluster.set(setting);
-    }
     settings.iter().for_each(|setting| cluster.set(setting));
     cluster.start_all();
     cluster.ready().await;

@@ -15,7 +15,7 @@ struct World {
 
 async fn world_of(nodes: u64, settings: &[&str]) -> World {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), nodes);
+    let mut cluster = ProcessCluster::prepare(directory.path(), nodes).with_shipped_defaults();
     settings.iter().for_each(|setting| cluster.set(setting));
     cluster.start_all();
     cluster.ready().await;

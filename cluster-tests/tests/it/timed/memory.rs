@@ -112,7 +112,7 @@ async fn a_core_file_of_a_node_holds_no_value_token_or_key() {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     let marker = random_text("marker");
     let reversed: String = marker.chars().rev().collect();
     cluster.run_by(0, &["unguarded-node", "--marker", &reversed]);

@@ -34,7 +34,7 @@ async fn alerted(client: &Client) -> v1::Alert {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_older_disk_under_a_running_leader_ends_that_node_for_good_and_nobody_else() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     // What finds it is the memory of a leader that leads on.
     PATIENT.iter().for_each(|setting| cluster.set(setting));
     cluster.start_all();

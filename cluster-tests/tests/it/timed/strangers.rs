@@ -21,7 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 /// One node that runs, and its first client.
 async fn world(directory: &std::path::Path) -> (ProcessCluster, Client) {
-    let mut cluster = ProcessCluster::prepare(directory, 1);
+    let mut cluster = ProcessCluster::prepare(directory, 1).with_shipped_defaults();
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await;
@@ -250,7 +250,7 @@ async fn refused_calls_do_not_hide_that_a_wrapping_was_opened_before() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sealed_node_can_be_unsealed_however_many_connections_others_hold() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare_without_keys(directory.path(), 1);
+    let mut cluster = ProcessCluster::prepare_without_keys(directory.path(), 1).with_shipped_defaults();
     cluster.start_all();
     let made = init(&cluster, v1::InitRequest { shares: 2, threshold: 2, ..Default::default() }).await;
     let operator = stranger(&cluster, 0).await;
@@ -316,7 +316,7 @@ async fn a_newcomer_gets_in_while_strangers_shake_hands_on_a_thread_of_their_own
 #[tokio::test(flavor = "multi_thread")]
 async fn a_low_limit_of_open_files_is_raised_and_connections_keep_within_it() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1).with_shipped_defaults();
     cluster.set_open_files(100, 400);
     cluster.start_all();
     cluster.ready().await;

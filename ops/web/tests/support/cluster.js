@@ -85,11 +85,8 @@ export class Cluster {
     // Long election timeouts, because a busy test machine is no failed leader.
     const common = [
       "login.weak_passwords=true",
-      "login.password_memory_kib=8192",
       `backup.to=${this.file("backups")}`,
       `journal.stream_directory=${this.directory}`,
-      "replication.election_min_ms=2000",
-      "replication.election_max_ms=4000",
     ];
     this.nodes.set(id, launch("env", [...TESTKIT, "node", this.directory, id, ...common, ...settings]));
   }
