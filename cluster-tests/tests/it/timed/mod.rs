@@ -3,4 +3,5 @@
 mod asking;
 mod memory;
 mod older_disk;
+mod slow_followers;
 mod strangers;

@@ -42,7 +42,7 @@ const BARRIER_RETRY: Duration = Duration::from_millis(20);
 /// How long a leader waits at most until it knows what the members' clocks say.
 const UNSURE_MAX: Duration = Duration::from_secs(3);
 /// A leader that no quorum has answered for so long tells those who wait that it does not know: another node may lead by now. Longer
-/// than an election takes, so that it never speaks too early.
+/// than an election takes, so that it never speaks too early. A longer election timeout replaces it.
 const STRANDED: Duration = Duration::from_secs(1);
 /// How often it is looked for that.
 const LOOK: Duration = Duration::from_millis(100);
@@ -365,7 +365,8 @@ impl Proposer {
     /// Tells those who wait where this node leads and nobody has followed for a while, and chooses anew which nodes a majority needs.
     fn look_around(&mut self) {
         let (voters, status) = (self.replica.voters(), self.replica.status());
-        if voters.len() > 1 && status.quorum_acknowledged.is_some_and(|ago| ago > STRANDED) {
+        let silence_max = STRANDED.max(self.replica.config().election_max);
+        if voters.len() > 1 && status.quorum_acknowledged.is_some_and(|ago| ago > silence_max) {
             self.give_up_waiting();
         }
         self.awaited.know(status.other_voters(|id| voters.contains(&id)));
