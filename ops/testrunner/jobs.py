@@ -65,6 +65,9 @@ class ScriptJob(Job):
 class ReportingJob(Job):
     """Its runner has a plugin that writes a line of JSON to `report` for each test: id, outcome, output, wall and cpu."""
 
+    # It runs the tests whose id contains one of these.
+    names: Sequence[str]
+
     def read(self, folder: Path, code: int, price: Price, result: Result) -> bool:
         report = folder / "report"
         for test in map(json.loads, report.read_text().splitlines() if report.exists() else []):
@@ -76,8 +79,8 @@ class ReportingJob(Job):
         wall, cpu = price.wall - sum(one.wall for _, one in files), price.cpu - sum(one.cpu for _, one in files)
         for file, _ in files:
             result.charge(file, wall / len(files), cpu / len(files))
-        # A name may match nothing in this job, but a whole suite has tests.
-        return (code == 0 and (bool(files) or "" not in self.selects)) or (code == 1 and bool(result.failures))
+        # A name may match nothing in this job, but a whole file or suite has tests.
+        return (code == 0 and (bool(files) or "" not in self.names)) or (code == 1 and bool(result.failures))
 
 
 class PytestJob(ReportingJob):
@@ -101,10 +104,10 @@ class PytestJob(ReportingJob):
 class BrowserJob(ReportingJob):
     def __init__(self, suite: Browser, names: Sequence[str]) -> None:
         super().__init__(suite, "ops/web/tests", names)
-        self.titles = suite.titles
+        self.titles, self.names = suite.titles, names
 
     def command(self, folder: Path, measure: Path) -> list[str]:
-        (folder / "selection.json").write_text(json.dumps({"names": self.selects}))
+        (folder / "selection.json").write_text(json.dumps({"names": self.names}))
         return ["ops/checks/web.sh", "--only", rf"^(?={self.titles})\w"]
 
     def read(self, folder: Path, code: int, price: Price, result: Result) -> bool:

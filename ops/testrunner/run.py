@@ -42,7 +42,8 @@ class Run:
             return self._report("the run was interrupted")
         unmatched = [selector for selector in self.selectors if selector.name and not self._outcomes(selector)]
         code = self._report("")
-        return report_unmatched(unmatched) if unmatched else code
+        unmatched_code = report_unmatched(unmatched) if unmatched else 0
+        return code or unmatched_code
 
     def _test_all(self) -> None:
         built = self._test(self.selectors, catalog.DEFAULT_PHASES)
@@ -120,7 +121,9 @@ class Run:
 def report_unmatched(selectors: Sequence[Selector]) -> int:
     """Returns the exit code."""
     for selector in selectors:
-        print(f'error: no phase or test matches "{selector}". `ops/test.sh --list` shows the phases.', file=sys.stderr)
+        print(
+            f'error: no phase or test matches "{selector}". Give a part of FILE::TEST, or a phase from --list.', file=sys.stderr
+        )
     return 2
 
 

@@ -39,12 +39,8 @@ def parse(word: str, phases: bool = True) -> list[Selector]:
             return [selector for member in catalog.GROUPS[word] for selector in parse(member)]
         phase, _, name = word.partition(":")
         if phase in catalog.PHASES and not name.startswith(":"):
-            return [Selector(phase, name)]
-    # A path may be absolute, or relative to the caller's folder.
-    path, separator, rest = word.partition("::")
-    if ("/" in path or "." in path) and os.path.exists(path):
-        word = os.path.relpath(os.path.realpath(path), ROOT) + ("/" if os.path.isdir(path) else separator + rest)
-    return [Selector("", word)]
+            return [Selector(phase, _normalized(name))]
+    return [Selector("", _normalized(word))]
 
 
 def in_phases(selectors: Sequence[Selector], phases: Sequence[str]) -> list[Selector]:
@@ -76,13 +72,21 @@ def jobs(selectors: Sequence[Selector], built: TestPrograms | None = None) -> li
             found.append(ScriptJob(suite))
         elif isinstance(suite, Pytest):
             found += _pytest_jobs(suite, names)
-        elif isinstance(suite, Browser) and (used := _browser_names(names)):
+        elif isinstance(suite, Browser) and (used := _browser_names(suite, names)):
             found.append(BrowserJob(suite, used))
         elif isinstance(suite, Nextest) and built:
             tests = [test for test in built.tests if _is_in(test, suite) and any(map(test.matches, names))]
             if tests:
                 found.append(NextestJob(suite, built, tests, [name for name in names if any(one.matches(name) for one in tests)]))
     return found
+
+
+def _normalized(name: str) -> str:
+    """A path may be absolute or relative to the caller's folder, and end in a line number."""
+    path, separator, rest = re.sub(r"(\.\w+)(:\d+)+:?$", r"\1", name).partition("::")
+    if ("/" in path or "." in path) and os.path.exists(path):
+        return os.path.relpath(os.path.realpath(path), ROOT) + ("/" if os.path.isdir(path) else separator + rest)
+    return name
 
 
 def _suites(selectors: Sequence[Selector]) -> Iterator[tuple[Suite, list[str]]]:
@@ -124,9 +128,10 @@ def _pytest_jobs(suite: Pytest, names: Collection[str]) -> list[Job]:
     return [PytestJob(suite, [file], chosen[file]) for file in sorted(chosen, key=lambda file: -(ROOT / file).stat().st_size)]
 
 
-def _browser_names(names: Collection[str]) -> list[str]:
+def _browser_names(suite: Browser, names: Collection[str]) -> list[str]:
     vocabularies: list[str] = []
     for path in (ROOT / "ops/web/tests").glob("*/*.js"):
-        titles = re.findall(r'\b(?:scenario|role)\w*\(\s*["`](.*)["`],', path.read_text())
-        vocabularies += [f"{path.relative_to(ROOT)} quick: role: {title}" for title in titles]
+        declared = re.findall(r'\b(scenario|role|with\w+)\(\s*["`](.*)["`],', path.read_text())
+        titles = [f"quick: role: {title}" if function == "role" else title for function, title in declared]
+        vocabularies += [f"{path.relative_to(ROOT)} {title}" for title in titles if re.match(suite.titles, title)]
     return [name for name in names if any(_can_contain(words, name) for words in vocabularies)]

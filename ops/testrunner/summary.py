@@ -49,7 +49,11 @@ def load_failures() -> list[Selector]:
 
 
 def save_failures(finished: Finished, repeated: Collection[Selector], unfinished: Collection[Selector]) -> None:
-    """An earlier failure stays on the list until a run has `repeated` it, whatever other tests run meanwhile."""
-    ran = {Selector(job.suite.phase, test) for job, result in finished for test in result.outcomes}
-    kept = [old for old in load_failures() if old not in ran and not any(one.covers(old) for one in repeated)]
+    """An earlier failure stays on the list until it passes, or until a run has `repeated` it and found no test of that id."""
+    outcomes = {Selector(job.suite.phase, test): outcome for job, result in finished for test, outcome in result.outcomes.items()}
+
+    def is_settled(old: Selector) -> bool:
+        return outcomes[old] == "passed" if old in outcomes else any(one.covers(old) for one in repeated)
+
+    kept = [old for old in load_failures() if not is_settled(old)]
     FAILURES.write_text(json.dumps(sorted({*kept, *failures_of(finished), *unfinished})))

@@ -32,6 +32,18 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items[:] = [item for item in in_suite if any(name in _id(item) for name in names)]
 
 
+def pytest_collectreport(report: pytest.CollectReport) -> None:
+    if isinstance(report.longrepr, tuple):
+        path, _, reason = report.longrepr
+        _report(os.path.relpath(path, ROOT), "skipped", [_not_checked(Path(path), reason)])
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    # A later line replaces this one, so a test has failed if the process ends without running it.
+    for item in session.items:
+        _report(_id(item), "failed", [])
+
+
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
     reports.append(report)
 
@@ -41,26 +53,28 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     reports.clear()
     began, cpu_before = time.monotonic(), job_cpu_seconds()
     finished = yield
-    skips = [report.longrepr[2].removeprefix("Skipped: ") for report in reports if isinstance(report.longrepr, tuple)]
-    output = [text for report in reports for _, text in report.sections]
-    output += [reason if "NOT CHECKED" in reason else f"NOT CHECKED: tests of {item.path.name}: {reason}" for reason in skips]
-    line = {
-        "id": _id(item),
-        "outcome": "failed" if any(report.failed for report in reports) else "skipped" if skips else "passed",
-        "output": "\n".join(text for text in output if "NOT CHECKED" in text),
-        "wall": time.monotonic() - began,
-        "cpu": job_cpu_seconds() - cpu_before,
-    }
-    with (FOLDER / "report").open("a") as file:
-        print(json.dumps(line), file=file)
+    skips = [_not_checked(item.path, report.longrepr[2]) for report in reports if isinstance(report.longrepr, tuple)]
+    output = [text for report in reports for _, text in report.sections if "NOT CHECKED" in text]
+    outcome = "failed" if any(report.failed for report in reports) else "skipped" if skips else "passed"
+    _report(_id(item), outcome, output + skips, time.monotonic() - began, job_cpu_seconds() - cpu_before)
     return finished
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
     # A name may match in another job. The runner reports those that match nowhere.
-    if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and "" not in SELECTION["names"]:
+    may_be_empty = "" not in SELECTION["names"] or (FOLDER / "report").exists()
+    if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and may_be_empty:
         session.exitstatus = pytest.ExitCode.OK
 
 
 def _id(item: pytest.Item) -> str:
     return f"{os.path.relpath(item.path, ROOT)}::{item.nodeid.partition('::')[2]}"
+
+
+def _not_checked(file: Path, reason: str) -> str:
+    return reason if "NOT CHECKED" in reason else f"NOT CHECKED: tests of {file.name}: {reason.removeprefix('Skipped: ')}"
+
+
+def _report(test: str, outcome: str, output: list[str], wall: float = 0, cpu: float = 0) -> None:
+    with (FOLDER / "report").open("a") as file:
+        print(json.dumps({"id": test, "outcome": outcome, "output": "\n".join(output), "wall": wall, "cpu": cpu}), file=file)

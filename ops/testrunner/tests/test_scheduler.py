@@ -9,7 +9,7 @@ from testrunner.environment import ROOT
 from testrunner.jobs import PytestJob, ScriptJob
 from testrunner.scheduler import Scheduler
 from testrunner.selection import Selector
-from testrunner.suites import Pytest, Script
+from testrunner.suites import Pytest, Result, Script
 
 SAMPLE = """
 import unittest
@@ -73,8 +73,19 @@ def test_each_python_test_has_its_own_outcome(python, capsys):
     assert list(python(SAMPLE, result.failures[0]).outcomes) == result.failures[:1]
 
 
-@pytest.mark.parametrize("text", ["", "import missing", "import os\ndef test_one(): pass\ndef test_two(): os._exit(1)"])
-def test_a_file_that_is_empty_broken_or_crashes_has_failed(python, text):
+@pytest.mark.parametrize("code", [0, 1])
+def test_a_test_that_did_not_finish_has_failed(python, code):
+    result = python(f"import os\ndef test_one(): pass\ndef test_two(): os._exit({code})\ndef test_three(): pass")
+    assert list(result.outcomes.values()) == ["passed", "failed", "failed"]
+
+
+def test_a_skipped_file_is_listed(python):
+    result = python("import pytest\npytest.skip('no server', allow_module_level=True)")
+    assert (list(result.outcomes.values()), result.unchecked) == (["skipped"], {"tests of test_sample.py: no server"})
+
+
+@pytest.mark.parametrize("text", ["", "import missing", "import os\nos._exit(0)"])
+def test_a_file_that_is_empty_or_broken_has_failed(python, text):
     assert [Path(failure).name for failure in python(text).failures] == ["test_sample.py"]
 
 
@@ -107,6 +118,7 @@ def test_a_failure_is_kept_until_it_is_repeated_and_passes(run, tmp_path, monkey
     failure = Selector("tour", f"test -e {tmp_path}/fixed")
     summary.save_failures(run(script(failure.name)), selection.parse("tour"), [])
     summary.save_failures(run(script("true")), selection.parse("tour:true"), [])
+    summary.save_failures([(script(failure.name), Result({failure.name: "skipped"}))], [failure], [])
     assert summary.load_failures() == [failure]
     (tmp_path / "fixed").touch()
     summary.save_failures(run(script(failure.name)), [failure], [])

@@ -45,6 +45,15 @@ def test_a_path_may_be_absolute_or_relative(monkeypatch):
         assert selection.parse(word) == [Selector("", "ops/cli/e2e/test_run.py::Run")]
 
 
+def test_a_path_may_follow_a_phase_and_end_in_a_line_number():
+    assert selection.parse(f"rust:{ROOT}/raft/src/lib.rs:20:5") == [Selector("rust", "raft/src/lib.rs")]
+
+
+def test_every_file_of_browser_tests_can_be_named():
+    files = tracked("ops/web/tests/suites", "ops/web/tests/roles")
+    assert [file for file in files if not selection.jobs(chosen(file, ["web", "browser"]))] == []
+
+
 def test_every_phase_and_group_selects_something():
     selectors = [selector for word in [*catalog.GROUPS, "golden"] for selector in selection.parse(word)]
     assert [selector for selector in selectors if not selection.can_match([selector])] == []
