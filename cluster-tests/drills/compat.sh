@@ -7,7 +7,7 @@ steps=500
 if [ "${1:-}" = --long ]; then steps=10000; shift; fi
 
 start_bao
-start_dev
+start_dev "$cheap_hashes"
 
 # One more server of each kind, which nobody has initialized.
 port=$(testkit ports 2)

@@ -60,7 +60,7 @@ for server in "${servers[@]}"; do
         start_bao -config="$home/bao.hcl"
         client=(VAULT_ADDR="$bao_url" VAULT_TOKEN=root)
     else
-        start_dev "${busy_machine[@]}"
+        start_dev "$cheap_hashes"
         client=(VAULT_ADDR="$address" VAULT_TOKEN="$(cat "$home/dev/root-token")" VAULT_CACERT="$home/dev/ca.pem")
     fi
     start_postgres

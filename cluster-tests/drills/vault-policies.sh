@@ -9,6 +9,6 @@
 . "$(dirname "$(realpath "$0")")/../testkit/kit.sh"
 
 start_bao
-start_dev "${busy_machine[@]}"
+start_dev "$cheap_hashes"
 OPENBAO_TOKEN=root HOLDFAST_TOKEN=$(cat "$home/dev/root-token") python3 -B cluster-tests/drills/vault-policies/compare.py \
     --openbao "$bao_url" --holdfast "$address" --ca "$home/dev/ca.pem" "$@"

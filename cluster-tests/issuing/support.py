@@ -16,7 +16,7 @@ class RotatingCluster(Cluster):
     """Its commands run in `production`."""
 
     def __init__(self, size: int) -> None:
-        super().__init__(size)
+        super().__init__(size, shipped_defaults=True)
         self.held = self.home / "held"
         self.held.mkdir()
         # On one machine, a new leader need not wait 19 seconds for what the old one has sent.

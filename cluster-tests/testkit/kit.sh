@@ -10,8 +10,7 @@ cd "$root"
 home=$(mktemp -d) nodes=()
 export PYTHONPATH=$root/cluster-tests${PYTHONPATH:+:$PYTHONPATH} XDG_STATE_HOME=$home/state
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE HOLDFAST_ADDR
-# `start_node` gives nodes these settings, unless TESTKIT_SHIPPED_DEFAULTS is exported. Benchmarks measure what is shipped.
-mapfile -t busy_machine < <(grep '^[a-z]' cluster-tests/testkit/busy-machine.conf)
+# `start_node` applies busy-machine.conf, unless TESTKIT_SHIPPED_DEFAULTS is exported. Benchmarks measure what is shipped.
 [[ $main_script != "$root"/ops/bench/* ]] || export TESTKIT_SHIPPED_DEFAULTS=1
 
 cleanup() {
@@ -81,6 +80,9 @@ start_cluster() {
     for node in "${!urls[@]}"; do start_node "$node" "${@:2}"; done
     testkit wait "$home" "${!urls[@]}"
 }
+
+# For `start_dev`, which has long election timeouts of its own.
+cheap_hashes=$(grep ^login.password_memory_kib cluster-tests/testkit/busy-machine.conf)
 
 # start_dev [SETTING...]: runs `holdfastd dev` in $home/dev. `address` is the first node's URL.
 # shellcheck disable=SC2120 # the settings are optional

@@ -135,7 +135,7 @@ def drive(options: argparse.Namespace, lane: Lane) -> None:
     signal.signal(signal.SIGALRM, too_late)
     signal.alarm(lane.minutes_max * 60)
     home = Path(tempfile.mkdtemp(prefix="holdfast-rotation-"))
-    cluster = Cluster(options.programs, home, lane.variables)
+    cluster = Cluster(options.programs, home, lane.variables, is_benchmark=lane.is_alone)
     systems: list[System] = []
     try:
         cluster.start()

@@ -31,8 +31,8 @@ def tell(text: str) -> None:
 class Cluster(testkit.Cluster):
     """The nodes, and a client of all of them with the first token."""
 
-    def __init__(self, programs: Path, home: Path, variables: dict[str, str]) -> None:
-        super().__init__(len(NODES), home=home, programs=programs)
+    def __init__(self, programs: Path, home: Path, variables: dict[str, str], is_benchmark: bool) -> None:
+        super().__init__(len(NODES), home=home, programs=programs, shipped_defaults=is_benchmark)
         self.token, self.context = self.root_token, ssl.create_default_context(cafile=self.ca_file)
         self.held_at = home / "hold"
         self.held_at.mkdir()
