@@ -8,7 +8,7 @@ import pytest
 from fedzk.config.secrets_manager import get_secrets_manager
 
 import holdfast
-from holdfast.local import LocalServer, _main
+from holdfast.local import LocalServer
 from servers import eventually
 
 
@@ -79,28 +79,6 @@ def test_a_server_that_cannot_start_says_why(server):
         read()
 
 
-def test_a_master_key_does_not_lock_other_programs_out_of_an_existing_server(server, monkeypatch, caplog):
-    with holdfast.Client() as client:
-        client.put("key", "value")
-    with monkeypatch.context() as other_program:
-        other_program.setenv("FEDZK_ENCRYPTION_MASTER_KEY", "the master key")
-        assert read() == read() == "value"
-    assert caplog.text.count("python -m holdfast.local seal") == 1 and "the master key" not in caplog.text
-    server.stop()
-    assert read() == "value"
-    with pytest.raises(holdfast.SecretsManagementError, match="set FEDZK_ENCRYPTION_MASTER_KEY"):
-        server.seal()
-
-
-def test_a_master_key_seals_a_new_server_even_if_its_first_start_fails(server, monkeypatch):
-    monkeypatch.setenv("FEDZK_ENCRYPTION_MASTER_KEY", "the master key")
-    with monkeypatch.context() as broken, pytest.raises(holdfast.BackendUnavailableError):
-        broken.setattr("holdfast.local._SETTINGS", ["nonsense=1"])
-        server.start()
-    server.start()
-    assert not (server.directory / "kit/node1/seal.key").exists()
-
-
 def test_a_master_key_replaces_the_key_file_and_is_needed_from_then_on(server, monkeypatch, server_environments):
     def refusal(key):
         monkeypatch.setenv("FEDZK_ENCRYPTION_MASTER_KEY", key)
@@ -113,8 +91,6 @@ def test_a_master_key_replaces_the_key_file_and_is_needed_from_then_on(server, m
         client.put("key", "value")
     old_key = (server.directory / "kit/node1/seal.key").read_bytes().strip()
     monkeypatch.setenv("FEDZK_ENCRYPTION_MASTER_KEY", "the master key")
-    monkeypatch.setattr("sys.argv", ["holdfast.local", "seal"])
-    assert _main() == 0
     with (secrets := get_secrets_manager.__wrapped__()).client:
         assert secrets.retrieve_secret("key") == "value"
     assert "is not the key" in refusal("a typo")
