@@ -56,4 +56,7 @@ def save_failures(finished: Finished, repeated: Collection[Selector], unfinished
         return outcomes[old] == "passed" if old in outcomes else any(one.covers(old) for one in repeated)
 
     kept = [old for old in load_failures() if not is_settled(old)]
-    FAILURES.write_text(json.dumps(sorted({*kept, *failures_of(finished), *unfinished})))
+    # A list that a full disk cut short would stop every later run.
+    draft = FAILURES.with_suffix(f".{os.getpid()}")
+    draft.write_text(json.dumps(sorted({*kept, *failures_of(finished), *unfinished})))
+    draft.replace(FAILURES)
