@@ -53,7 +53,7 @@ def list_tests(targets: Collection[Target], folder: Path) -> TestPrograms:
     if not targets:
         return TestPrograms([], [], {})
     cargo_file, binaries_file = folder / "cargo.json", folder / "binaries.json"
-    cargo_file.write_bytes(subprocess.check_output(["cargo", "metadata", "--format-version=1", "--no-deps"]))
+    cargo_file.write_bytes(rust_sources.cargo_metadata())
     binaries, *more = (_list("--list-type=binaries-only", "--cargo-quiet", *one) for one in cargo_selections(targets))
     for other in more:
         binaries["rust-binaries"] |= other["rust-binaries"]

@@ -69,11 +69,15 @@ class RustTest:
 
 
 @cache
+def cargo_metadata() -> bytes:
+    return subprocess.check_output(["cargo", "metadata", "--no-deps", "--format-version=1"], cwd=ROOT)
+
+
+@cache
 def targets() -> list[Target]:
-    metadata = subprocess.check_output(["cargo", "metadata", "--no-deps", "--format-version=1"], cwd=ROOT)
     return [
         Target(package["name"], target["kind"][0], target["name"], Path(target["src_path"]))
-        for package in json.loads(metadata)["packages"]
+        for package in json.loads(cargo_metadata())["packages"]
         for target in package["targets"]
         if target["test"]
     ]

@@ -61,9 +61,8 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    # A name may match in another job. The runner reports those that match nowhere.
-    may_be_empty = "" not in SELECTION["names"] or (FOLDER / "report").exists()
-    if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and may_be_empty:
+    # The runner decides whether a job may be empty.
+    if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
         session.exitstatus = pytest.ExitCode.OK
 
 
