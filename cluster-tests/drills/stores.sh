@@ -12,10 +12,14 @@
 set -euo pipefail
 root=$(realpath "$(dirname "$0")/../..")
 target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
+run_phase() {
+    [ -z "${HOLDFAST_BIN:-}" ] || { echo "error: ops/test.sh $1 builds its own programs. Unset HOLDFAST_BIN, or name the tests." >&2; exit 2; }
+    exec "$root/ops/test.sh" "$1"
+}
 profile=debug
 case ${1:-long} in
-    long) exec "$root/ops/test.sh" stores ;;
-    short) exec "$root/ops/test.sh" sync ;;
+    long) run_phase stores ;;
+    short) run_phase sync ;;
     measure) tests=(measure_sync measure_outage) profile=release ;;
     *) tests=("$@") ;;
 esac
