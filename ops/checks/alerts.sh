@@ -8,5 +8,5 @@ ops/deploy/monitoring/dashboards.py --check
 promtool=$(command -v promtool) || promtool=$(cluster-tests/testkit/install.sh promtool)/bin/promtool ||
     { echo "NOT CHECKED: the alert rules. promtool (Debian's package prometheus) is not here." >&2; exit 3; }
 "$promtool" check rules ops/deploy/monitoring/alerts.yml > /dev/null
-# With its small heap, promtool would spend a third of its time collecting garbage.
+# With its small heap, promtool would spend a quarter of its time collecting garbage.
 (cd ops/deploy/monitoring && GOGC=1000 "$promtool" test rules alerts.test.yml)

@@ -1,4 +1,4 @@
-"""One real node for all tests in this folder, and a base class that runs `holdfast` against it."""
+"""One real node for the tests of a process, and a base class that runs `holdfast` against it."""
 
 import functools
 import json
