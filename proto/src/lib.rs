@@ -17,6 +17,9 @@ pub use warnings::{WARNING_METADATA, warnings_in};
 /// The header with a node id: in a request, the member that must handle it; in the response, the one that did.
 pub const NODE_METADATA: &str = "holdfast-node";
 
+/// The metadata key of a final refusal. Its value is a request id: no attempt with that id, message and token was or will be applied.
+pub const FINAL_METADATA: &str = "holdfast-final";
+
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 

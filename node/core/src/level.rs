@@ -2,10 +2,7 @@
 
 use node_domain::State;
 use node_domain::members::Build;
-use node_domain::operation::{
-    ACL_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, LIFECYCLE_LEVEL, MAINTENANCE_LEVEL, NEWEST_LEVEL,
-    PEOPLE_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL, ROTATION_LEVEL, STANDBY_LEVEL,
-};
+use node_domain::operation::NEWEST_LEVEL;
 use storage::{planted, snapshot};
 
 /// The feature level that this build understands. It goes up by one with a release that writes records which the one before cannot read, or
@@ -28,7 +25,8 @@ use storage::{planted, snapshot};
 /// 12: logins record what their identity provider stated.
 /// 13: a new TTL never applies to existing versions.
 /// 14: exposures are recorded.
-const LEVEL: u32 = 14;
+/// 15: refusals of changes are final.
+const LEVEL: u32 = 15;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);
@@ -53,21 +51,8 @@ pub(crate) fn check_level(own: &Build, needed: u32) -> Result<(), String> {
 
 /// The format of a snapshot of this state, or of what led to it: one that every member reads.
 pub(crate) fn snapshot_format(state: &State) -> u32 {
-    match state.members().level() {
-        MAINTENANCE_LEVEL.. => snapshot::FORMAT,
-        LIFECYCLE_LEVEL.. => snapshot::FORMAT - 1,
-        PEOPLE_LEVEL.. => snapshot::FORMAT - 2,
-        STANDBY_LEVEL.. => snapshot::FORMAT - 3,
-        RECOVERY_LEVEL.. => snapshot::FORMAT - 4,
-        CONTROLS_LEVEL.. => snapshot::FORMAT - 5,
-        ACL_LEVEL.. => snapshot::FORMAT - 6,
-        ROLE_IDS_LEVEL.. => snapshot::FORMAT - 7,
-        KEEPING_LEVEL.. => snapshot::FORMAT - 8,
-        ENTITIES_LEVEL.. => snapshot::FORMAT - 9,
-        ARCHIVE_LEVEL.. => snapshot::FORMAT - 10,
-        ROTATION_LEVEL.. => snapshot::FORMAT - 11,
-        _ => snapshot::FORMAT_MIN,
-    }
+    // So far, each level has brought the format with its number.
+    state.members().level().clamp(snapshot::FORMAT_MIN, snapshot::FORMAT)
 }
 
 #[cfg(test)]
@@ -86,8 +71,8 @@ mod tests {
             snapshot_format(&state)
         };
         assert_eq!(
-            [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, LEVEL].map(format),
-            [2, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, snapshot::FORMAT]
+            [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, LEVEL].map(format),
+            [2, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, snapshot::FORMAT]
         );
     }
 }

@@ -44,6 +44,13 @@ impl From<Refused> for Status {
         let metadata = status.metadata_mut();
         match &refused {
             Refused::Rejected(rejection) => say_why(metadata, rejection),
+            Refused::Final { rejection, request, is_replay } => {
+                say_why(metadata, rejection);
+                metadata.insert(proto::FINAL_METADATA, request.to_string().parse().expect("a UUID is ASCII"));
+                if *is_replay {
+                    say(metadata, HINT, "an earlier attempt was refused, and that is final: use a new request id to try again");
+                }
+            }
             Refused::Lost(Lost::Unknown(_)) => say(metadata, OUTCOME, "unknown"),
             Refused::Elsewhere(_) => say(metadata, ELSEWHERE, "true"),
             Refused::Later(_) => {

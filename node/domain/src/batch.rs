@@ -1,7 +1,6 @@
 //! What travels in one Raft entry: decisions that all rest on one revision.
 
 use crate::event::Event;
-use crate::identity::IdentityEvent;
 use crate::ids::{Accessor, ClusterId, PrincipalName, RequestId, Revision, Stamp};
 use crate::role_ids;
 use proto_record::codec::{self, Kind};
@@ -30,12 +29,18 @@ pub struct Decision {
     pub policies: Revision,
     /// The caller's request id.
     pub request: RequestId,
-    /// Keyed hash of the request's content, to tell a repeated request from a reused id.
+    /// Keyed hash of the request's content, to tell a repeated request from a reused id. From `FINAL_ANSWERS_LEVEL` on, a decision that
+    /// leaves no receipt has the key of its final answer here, or 0 if the answer is not final.
     pub fingerprint: u64,
     /// `node/address` of the caller, after a flag if the journal [masks role ids](role_ids) in the events.
     pub source: String,
     /// Invariant: never empty.
     pub events: Vec<Event>,
+}
+
+/// Whether these events apply a change that is replayed by request id. A login is not: its token is stored nowhere.
+pub(crate) fn leaves_receipt(events: &[Event]) -> bool {
+    events.iter().any(|event| event.is_change() && !event.is_accompanying()) && !events.iter().any(Event::is_login)
 }
 
 impl Batch {
@@ -50,8 +55,7 @@ impl Decision {
     /// How many of the last records only accompany the request: a counted use of the token, a new address, alerts.
     #[must_use]
     pub fn trailing_records(&self) -> u64 {
-        let accompanies = |event: &&Event| event.is_aside() || matches!(event, Event::Identity(IdentityEvent::TokenUsed { .. }));
-        self.events.iter().skip(1).rev().take_while(accompanies).count() as u64
+        self.events.iter().skip(1).rev().take_while(|event| event.is_accompanying()).count() as u64
     }
 
     /// The canonical journal leaf of the event at `at`, which is record `seq`.

@@ -215,6 +215,11 @@ pub enum Command {
         founding: Box<Founding>,
         level: u32,
     },
+    /// A command that is not simply the client's request. It needs `FINAL_ANSWERS_LEVEL`.
+    Attempt {
+        attempt: crate::decide::Attempt,
+        command: Box<Command>,
+    },
 }
 
 /// What the cluster asks of itself.

@@ -286,11 +286,9 @@ impl Event {
         }
     }
 
-    /// Whether a request that led to it is answered with what it did when its id is asked again; not so what only counts that
-    /// something was asked.
-    #[must_use]
-    pub fn is_answered_again(&self) -> bool {
-        self.is_change() && !matches!(self, Event::Identity(IdentityEvent::TokenUsed { .. }))
+    /// Whether it only accompanies a request: a counted use of the token, a new address, an alert.
+    pub(crate) fn is_accompanying(&self) -> bool {
+        self.is_aside() || matches!(self, Event::Identity(IdentityEvent::TokenUsed { .. }))
     }
 
     /// Whether it goes along with what was asked rather than being it: a receipt does not answer with it, and a request that led to

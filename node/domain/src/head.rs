@@ -7,7 +7,7 @@ use crate::decide::areas::break_glass;
 use crate::decide::concurrent_edits::{self, LastWrites};
 use crate::decide::guard::notice::Recent;
 use crate::decide::{
-    Answer, Context, FOUNDER, authenticate, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
+    Answer, Attempt, Context, FOUNDER, authenticate, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
 };
 use crate::event::Event;
 use crate::identity::{IdentityEvent, user_principal};
@@ -44,7 +44,7 @@ impl Ask {
     pub fn at(&self, times: Times) -> Context {
         let Times { log: stamp, clock, retention } = times;
         let Ask { credential, request, fingerprint, address, .. } = *self;
-        Context { stamp, clock, retention, credential, address, request, fingerprint, vault: None }
+        Context { stamp, clock, retention, credential, address, request, fingerprint, vault: None, attempt: Attempt::default() }
     }
 }
 
@@ -149,7 +149,7 @@ impl Head {
             accessor: made(&events).or_else(|| shown.map(|token| token.accessor)),
             policies: self.state.policies_changed(),
             request: ask.request,
-            fingerprint: context.kept_fingerprint(&self.state),
+            fingerprint: context.recorded_fingerprint(&self.state, token.is_some(), &events),
             source,
             events,
         };

@@ -123,6 +123,8 @@ pub const OWN_LOGINS_MAX: usize = 10_000;
 pub const TOKENS_SWEPT_MAX: usize = 16;
 /// Receipts remembered: a request id asked again within this many writes is answered with the first outcome.
 pub const RECEIPTS_MAX: usize = 100_000;
+/// The text of all remembered refusals. They have the count and age limits of receipts, but a list of their own.
+pub const FINAL_ANSWERS_BYTES_MAX: usize = 16 << 20;
 /// How long a receipt is remembered, in microseconds of log time.
 pub const RECEIPT_AGE_US_MAX: u64 = 60 * 60 * 1_000_000;
 /// Longest `source` of a request kept in a record, in bytes.

@@ -16,6 +16,7 @@
 use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
 use node_domain::Rejection;
+use node_domain::decide::Attempt;
 use node_domain::ids::TokenHash;
 use node_domain::policy::acl::AclRequest;
 use node_services::api::secrets::SecretsService;
@@ -77,6 +78,7 @@ impl Inside {
             user_agent: header(&USER_AGENT),
             oversized: None,
             edit: None,
+            attempt: request.extensions.get().copied().unwrap_or_default(),
             timeout: None,
             has_one_address: true,
             vault: None,
@@ -102,6 +104,7 @@ pub(crate) struct Asker {
     user_agent: Option<HeaderValue>,
     oversized: Option<Oversized>,
     edit: Option<Arc<Edit>>,
+    attempt: Attempt,
     timeout: Option<HeaderValue>,
     has_one_address: bool,
     /// The request to the Vault API that its calls are part of, if the token has Vault policies.
@@ -162,6 +165,20 @@ impl Asker {
     /// The same caller with another request id.
     pub(crate) fn with_request_id(self, id: uuid::Uuid) -> Asker {
         Asker { request_id: Some(id_as_header(id)), ..self }
+    }
+
+    /// The same caller, whose messages depend on this node's state. `request` is what the client sent, which all its attempts share.
+    pub(crate) fn answering(mut self, request: &[&[u8]]) -> Asker {
+        if let (Some(services), Some(id)) = (&self.inside.door, &self.request_id) {
+            let whole = zeroize::Zeroizing::new([&[id.as_bytes()][..], request].concat().join(&0));
+            self.attempt.request = Some(services.sealing.fingerprint(&whole));
+        }
+        self
+    }
+
+    /// The same caller. If `will_retry`, another call follows a conflict, so that must not be final.
+    pub(crate) fn retrying_conflicts(self, will_retry: bool) -> Asker {
+        Asker { attempt: Attempt { retries_conflict: will_retry, ..self.attempt }, ..self }
     }
 
     /// The same caller, whose call the service refuses and records because its body was too large to parse.
@@ -247,6 +264,9 @@ impl Service<Request<Body>> for Asker {
         let extensions = request.extensions_mut();
         if self.has_one_address {
             extensions.insert(OneAddress);
+        }
+        if self.attempt != Attempt::default() {
+            extensions.insert(self.attempt);
         }
         if let Some(edit) = self.edit.clone() {
             extensions.insert(edit);

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 /// Every bug that can be put back, with what it is.
-pub const BUGS: [(&str, &str); 24] = [
+pub const BUGS: [(&str, &str); 25] = [
     ("vote-not-synced", "a vote counts as saved before it is durable"),
     ("append-not-synced", "an entry counts as appended before it is durable"),
     ("committed-first", "the log calls back before it writes"),
@@ -28,6 +28,7 @@ pub const BUGS: [(&str, &str); 24] = [
     ("half-snapshot-visible", "a snapshot has its name before all of it is written, and ends where its file does"),
     ("environment-not-bound", "what a value is bound to leaves its environment out"),
     ("doubt-forgotten", "a command that was lost on its way is told to have not happened"),
+    ("refusal-forgotten", "a delayed attempt of a refused request is decided again"),
 ];
 
 /// Whether a bug was put back.

@@ -174,7 +174,7 @@ impl Conduit {
                 Some(Ok(decided)) if is_opening(&command) && decided.answer.is_ok() && fault::is_set(OPENING_LOST) => {
                     return Err(Lost::Unknown(OPENING_LOST.into()));
                 }
-                Some(Ok(decided)) => return Ok(decided),
+                Some(Ok(decided)) => return Ok(Decided { follows_lost_copy: doubt.is_some(), ..decided }),
                 Some(Err(Undecided::Unknown(why))) if is_opening(&command) => return Err(Lost::Unknown(why)),
                 Some(Err(Undecided::NotHappened(why))) => why,
                 Some(Err(Undecided::Unknown(why))) => {
@@ -267,6 +267,6 @@ impl Conduit {
         let index = state.revision().0;
         let decided = Head::new(state).decide(Stamp(0), ask, command);
         let (_, answer) = decided.map_err(|misfit| Undecided::NotHappened(misfit.to_string()))?;
-        Ok(Decided { index, answer })
+        Ok(Decided::new(index, answer))
     }
 }

@@ -335,7 +335,7 @@ mod tests {
         let (outcomes, receiver) = mpsc::unbounded_channel();
         let mut bundles = gathered(receiver, || Bytes::from_static(b"news"));
         let refused = || Err(Undecided::NotHappened("this node is not the leader".into()));
-        let decided = || Ok(Decided { index: 1, answer: Ok(Answer::Done) });
+        let decided = || Ok(Decided::new(1, Ok(Answer::Done)));
         for (answered, committed) in [(vec![refused()], ""), (vec![decided(), refused()], "news")] {
             answered.into_iter().for_each(|outcome| outcomes.send((1, outcome)).unwrap());
             assert_eq!(bundles.next().await.unwrap().unwrap().committed, committed);

@@ -54,6 +54,15 @@ pub struct Decided {
     pub index: u64,
     /// What the caller is told.
     pub answer: Result<Answer, Rejection>,
+    /// Whether this node sent the command before, and never learned the outcome of that copy.
+    #[serde(skip)]
+    pub follows_lost_copy: bool,
+}
+
+impl Decided {
+    pub(crate) fn new(index: u64, answer: Result<Answer, Rejection>) -> Decided {
+        Decided { index, answer, follows_lost_copy: false }
+    }
 }
 
 /// Why a command has no outcome here.
@@ -384,7 +393,7 @@ impl Proposer {
             Ok((_, Reply::Accepted { revision })) => {
                 self.crowd.answered(waiting.len(), took);
                 for Waiting { reply, index, answer } in waiting {
-                    reply.send(Ok(Decided { index, answer }));
+                    reply.send(Ok(Decided::new(index, answer)));
                 }
                 if let Some(head) = self.head.as_mut().filter(|_| !keeps_old_head()) {
                     self.rebaser.rebase_if_due(head, &self.published.view().state, Revision(revision), &self.gathering);
@@ -426,7 +435,7 @@ fn too_early(reply: ReplyTo, index: u64, decision: &Decision, answer: &Result<An
     if !planted::is_back(bug) || decision.events.is_empty() {
         return reply;
     }
-    reply.send(Ok(Decided { index, answer: answer.clone() }));
+    reply.send(Ok(Decided::new(index, answer.clone())));
     ReplyTo::Here(oneshot::channel().0)
 }
 

@@ -24,6 +24,9 @@ struct Problem<'a> {
     /// `unknown` where the change may have been made, or may yet be.
     #[serde(skip_serializing_if = "Option::is_none")]
     outcome: Option<&'a str>,
+    /// The request id, if no attempt of the request was or will be applied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    final_for: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_after_ms: Option<u64>,
 }
@@ -69,6 +72,7 @@ fn body(status: &Status, code: StatusCode) -> Vec<u8> {
         reason: text(status, REASON).unwrap_or_else(|| word(status.code())),
         hint: text(status, HINT),
         outcome: text(status, OUTCOME),
+        final_for: text(status, proto::FINAL_METADATA),
         retry_after_ms: retry_after_ms(status),
     };
     serde_json::to_vec(&problem).unwrap_or_default()

@@ -11,6 +11,9 @@ pub enum Refused {
     /// The rules refuse it.
     #[error("{}", told::sentence(.0))]
     Rejected(Box<Rejection>),
+    /// The rules refuse it, and every other attempt of this request. With `is_replay`, an earlier attempt was refused first.
+    #[error("{}", told::sentence(.rejection))]
+    Final { rejection: Box<Rejection>, request: uuid::Uuid, is_replay: bool },
     /// Its command has no outcome.
     #[error("{0}")]
     Lost(Lost),
@@ -75,7 +78,7 @@ impl Refused {
 
     pub fn code(&self) -> Code {
         match self {
-            Refused::Rejected(rejection) => kind(rejection).0,
+            Refused::Rejected(rejection) | Refused::Final { rejection, .. } => kind(rejection).0,
             Refused::Lost(_) | Refused::Elsewhere(_) | Refused::Later(_) => Code::Unavailable,
             Refused::RepeatedShare(_) => Code::InvalidArgument,
             Refused::Plain(code, _) => *code,

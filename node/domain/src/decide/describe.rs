@@ -80,7 +80,7 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::Rotation(command) => command.describe(),
         C::Login(command) => command.describe(),
         C::Upkeep(upkeep) => describe_upkeep(upkeep),
-        C::Vault { command, .. } | C::Conditional { command, .. } => describe(command),
+        C::Vault { command, .. } | C::Attempt { command, .. } | C::Conditional { command, .. } => describe(command),
     }
 }
 

@@ -22,6 +22,7 @@ mod question;
 mod quota;
 mod recovery;
 mod repair;
+mod retries;
 mod rotation;
 mod secrets;
 mod transact;
@@ -34,6 +35,7 @@ pub use disclosure::{Clearance, Purpose, Readable};
 pub use founding::FOUNDER;
 pub use guard::Approvals;
 pub use guard::notice::alert;
+pub use retries::Attempt;
 pub use rotation::copies::{ValueAt, ValueCopy};
 pub use rotation::custody::{Custody, Origin, Pin, Trigger};
 
@@ -51,14 +53,11 @@ use crate::policy::acl::AclRequest;
 use crate::policy::{Asking, Capability};
 use crate::rejection::Rejection;
 use crate::state::acl::Delegation;
-use crate::state::{Permit, Receipt, State};
+use crate::state::{Permit, State};
 use crate::token::Token;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::sync::Arc;
-
-/// From this feature level on the token is part of what was asked.
-const TOKEN_COUNTED: u32 = 2;
 
 /// What is known of a request besides the command. Time is an input, stamped by the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,6 +79,9 @@ pub struct Context {
     /// The request to the Vault API that the command is part of. It travels in [`Command::Vault`].
     #[serde(skip)]
     pub vault: Option<Arc<AclRequest>>,
+    /// How the command relates to the client's request. It travels in [`Command::Attempt`].
+    #[serde(skip)]
+    pub attempt: Attempt,
 }
 
 impl Context {
@@ -87,7 +89,17 @@ impl Context {
     #[must_use]
     pub fn at(stamp: Stamp) -> Context {
         let Times { clock, retention, .. } = Times::at(stamp);
-        Context { stamp, clock, retention, credential: None, address: None, request: [0; 16], fingerprint: 0, vault: None }
+        Context {
+            stamp,
+            clock,
+            retention,
+            credential: None,
+            address: None,
+            request: [0; 16],
+            fingerprint: 0,
+            vault: None,
+            attempt: Attempt::default(),
+        }
     }
 
     pub(crate) fn times(&self) -> Times {
@@ -96,23 +108,13 @@ impl Context {
 
     /// Moves what a command says about its request into the context.
     pub(crate) fn of(self, command: Command) -> (Context, Command) {
-        match command {
+        let (context, command) = match command {
             Command::Vault { request, command } => (Context { vault: Some(request), ..self }, *command),
             command => (self, command),
-        }
-    }
-
-    /// What is kept of the request's content. Another token of the same name is another caller: it is not told whether it has guessed what
-    /// was put. The leader's state says whether the token counts: nodes that take a request may be at different levels for a moment.
-    pub(crate) fn kept_fingerprint(&self, state: &State) -> u64 {
-        match self.credential {
-            Some(credential) if self.fingerprint != 0 && state.members.level() >= TOKEN_COUNTED => {
-                let mut hasher = blake3::Hasher::new();
-                hasher.update(&self.fingerprint.to_be_bytes()).update(&credential);
-                let hash = hasher.finalize();
-                u64::from_be_bytes(std::array::from_fn(|index| hash.as_bytes()[index])) | 1
-            }
-            _ => self.fingerprint,
+        };
+        match command {
+            Command::Attempt { attempt, command } => (Context { attempt, ..context }, *command),
+            command => (context, command),
         }
     }
 }
@@ -183,15 +185,23 @@ pub(crate) fn decide_as(
     if let Some(receipt) = state.receipts.find(&context.request) {
         return desk.answer_again(receipt, &command);
     }
-    areas::break_glass::check_report_has_room(&desk, &command)?;
-    let (mut events, answer) = decide_first(&desk, command)?;
-    areas::acl::check_effects(&desk, &events)?;
-    areas::break_glass::check_effects(&desk, &events)?;
-    areas::pipelines::check_effects(&desk, &events)?;
-    areas::stores::check_effects(&desk, &events)?;
-    areas::changes::check_effects(&desk, &mut events)?;
-    new_names::check(state, &events)?;
-    disclosure::review(&desk, &mut events)?;
+    match desk.final_answer(&command) {
+        Some(first) => desk.answer_finally(first, command),
+        None => decide_new(&desk, command),
+    }
+}
+
+/// Decides a command as if its request id were new, and checks its effects.
+fn decide_new(desk: &Desk<'_>, command: Command) -> Decided {
+    areas::break_glass::check_report_has_room(desk, &command)?;
+    let (mut events, answer) = decide_first(desk, command)?;
+    areas::acl::check_effects(desk, &events)?;
+    areas::break_glass::check_effects(desk, &events)?;
+    areas::pipelines::check_effects(desk, &events)?;
+    areas::stores::check_effects(desk, &events)?;
+    areas::changes::check_effects(desk, &mut events)?;
+    new_names::check(desk.state, &events)?;
+    disclosure::review(desk, &mut events)?;
     Ok((events, answer))
 }
 
@@ -249,7 +259,7 @@ fn decide_first(desk: &Desk<'_>, command: Command) -> Decided {
         Command::Recovery(command) => desk.decide_recovery(*command),
         Command::Area(command) => areas::decide(desk, &command),
         Command::Rotation(command) => desk.decide_rotation(*command),
-        Command::Vault { .. } => Err(Rejection::invalid("a command belongs to one request at most")),
+        Command::Vault { .. } | Command::Attempt { .. } => Err(Rejection::invalid("a command belongs to one request at most")),
         Command::Found(_) | Command::FoundAtLevel { .. } | Command::Login(_) | Command::Upkeep(_) => {
             Err(Rejection::invalid("this request must be sent without a token"))
         }
@@ -381,70 +391,5 @@ impl Desk<'_> {
             Ok(place) => self.sharpened(&place, &at, rejection),
             Err(_) => rejection,
         }
-    }
-
-    /// Refuses a repeated request if the caller may not see any more what it changed: the answer shows how that is now.
-    fn check_still_shown(&self, command: &Command, operation: Operation, subject: &str) -> Result<(), Rejection> {
-        if let Some(capability) = operation.capability().filter(|_| operation.answers_with_what_stands()) {
-            self.permit_system(capability, subject)?;
-        }
-        match command {
-            Command::Identity(command) => match &**command {
-                IdentityCommand::RenewToken { accessor: Some(accessor), .. }
-                | IdentityCommand::ExtendToken { accessor: Some(accessor), .. } => self.token_at(*accessor).map(drop),
-                _ => Ok(()),
-            },
-            Command::Guard(command) => command.changed_promotion().map_or(Ok(()), |id| self.promotion(id).map(drop)),
-            Command::Rotation(command) => self.check_still_seen(command),
-            Command::Area(command) => areas::permit_again(self, command),
-            // The node that was asked shows him this promotion no more.
-            Command::Malformed { operation: Operation::PromotionApply, rejection, .. } => Err(rejection.clone()),
-            // The node that was asked checked the rights before it did work for the command, and denied it. Or it checked nothing, because
-            // the caller asks too much.
-            Command::Malformed {
-                rejection: refused @ (Rejection::Denied { .. } | Rejection::Violation { .. } | Rejection::Throttled { .. }),
-                ..
-            } => Err(refused.clone()),
-            _ => Ok(()),
-        }
-    }
-
-    fn answer_again(&self, receipt: &Receipt, command: &Command) -> Decided {
-        // Questions have no fingerprint: the answer to something else is no answer to one.
-        // What was done before the token counted is known by its content alone.
-        let asked = self.context.fingerprint;
-        let same = asked != 0
-            && [asked, self.context.kept_fingerprint(self.state)].contains(&receipt.fingerprint)
-            && receipt.actor == self.token.principal;
-        if !same {
-            return Err(Rejection::RequestReused(receipt.index));
-        }
-        let (operation, environment, subject) = describe_briefly(command);
-        self.check_still_shown(command, operation, &subject)?;
-        let versions: Vec<(u64, Option<Stamp>)> = receipt.versions.clone().into();
-        let answer = match (command, versions.as_slice()) {
-            (
-                Command::Transact { .. }
-                | Command::TransactMany { .. }
-                | Command::Conditional { .. }
-                | Command::Delete { .. }
-                | Command::Undelete { .. }
-                | Command::Destroy { .. }
-                | Command::Move { .. }
-                | Command::PutPolicy { .. }
-                | Command::PutRole { .. },
-                versions,
-            ) => Answer::Versions(versions.iter().map(|(version, _)| *version).collect()),
-            (Command::Guard(command), versions) if command.is_answered_with_versions() => {
-                Answer::Versions(versions.iter().map(|(version, _)| *version).collect())
-            }
-            (Command::Keys(_), [(version, _)]) => {
-                let version = u32::try_from(*version).unwrap_or(u32::MAX);
-                Answer::Keys(Box::new(KeysAnswer::Version(version)))
-            }
-            (_, [(version, expires)]) => Answer::Written { version: *version, expires: *expires },
-            _ => Answer::Done,
-        };
-        Ok((vec![Event::AnsweredAgain { operation, first: receipt.index, environment, subject }], answer))
     }
 }

@@ -70,6 +70,12 @@ pub(super) enum Flag {
 }
 
 impl Operation {
+    /// Whether a request for it can be a change, so that its refusal must hold for all its attempts.
+    #[must_use]
+    pub fn may_change_state(self) -> bool {
+        self.effect() != Effect::Query && !matches!(self, Operation::SecretRead | Operation::CubbyholeRead)
+    }
+
     /// Whether it generates a key that exists nowhere else. It is then answered once the key is in the backup location.
     #[must_use]
     pub fn creates_key(self) -> bool {

@@ -50,10 +50,12 @@ pub const ISSUING_LEVEL: u32 = PEOPLE_LEVEL;
 pub const LIFECYCLE_LEVEL: u32 = 13;
 /// From this feature level on, the state keeps exposures, and backup locations have an owner.
 pub const MAINTENANCE_LEVEL: u32 = 14;
+/// From this feature level on, the state remembers changes that were refused or had nothing to do.
+pub const FINAL_ANSWERS_LEVEL: u32 = 15;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 14;
+pub const NEWEST_LEVEL: u32 = 15;
 
 impl Operation {
     /// Whether it is a look at the journal.
@@ -102,7 +104,8 @@ impl Operation {
             860..880 => STANDBY_LEVEL,
             880..900 => PEOPLE_LEVEL,
             900..910 => LIFECYCLE_LEVEL,
-            910.. => NEWEST_LEVEL,
+            910..984 => MAINTENANCE_LEVEL,
+            984.. => NEWEST_LEVEL,
             _ => 0,
         }
     }

@@ -4,7 +4,7 @@ use super::{EnvironmentAbout, Left, Receipt, State};
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::BreakGlassEvent;
 use crate::areas::changes::ChangesEvent;
-use crate::batch::{Batch, Decision};
+use crate::batch::{Batch, Decision, leaves_receipt};
 use crate::event::{Cause, Event};
 use crate::guard::GuardEvent;
 use crate::identity::{IdentityEvent, TokenNote};
@@ -89,11 +89,8 @@ impl State {
 
     fn remember_receipt(&mut self, decision: &Decision) {
         let Some(actor) = &decision.actor else { return };
-        // The answer of a login held a token that is kept nowhere: there is nothing to answer a second asking with.
-        let logged_in = decision.events.iter().any(Event::is_login);
-        let answerable = |event: &Event| event.is_answered_again() && !event.is_aside();
-        if logged_in || !decision.events.iter().any(answerable) {
-            return;
+        if !leaves_receipt(&decision.events) {
+            return self.remember_final_answer(decision);
         }
         let versions: Vec<_> = decision.events.iter().flat_map(|event| self.answered_versions(event)).collect();
         self.receipts.remember(Receipt {

@@ -8,6 +8,7 @@ mod break_glass;
 mod entities;
 mod environments;
 mod exposures;
+mod final_answers;
 mod inventory;
 mod keys;
 mod listing;
@@ -29,11 +30,13 @@ mod vault_mounts;
 mod vault_settings;
 
 use apply::row;
+use final_answers::FinalAnswers;
 use mount_index::MountIndex;
 
 pub use alias_mounts::{AliasMount, has_groups};
 pub use apply::Misfit;
 pub use exposures::{Exposed, ValuePlace};
+pub use final_answers::FinalAnswer;
 pub use listing::Sight;
 pub use loader::StateLoader;
 pub use people::{Duplicate, FoundPerson, NameMatch};
@@ -100,6 +103,7 @@ pub struct State {
     /// Follows from the secrets.
     pub(crate) reuse: ReuseIndex,
     pub(crate) receipts: Receipts,
+    pub(crate) final_answers: FinalAnswers,
     pub(crate) digest: Digest,
 }
 
@@ -237,6 +241,7 @@ impl State {
             rotation: RotationState::default(),
             reuse: ReuseIndex::default(),
             receipts: Receipts::default(),
+            final_answers: FinalAnswers::default(),
             digest: Digest::default(),
         }
     }

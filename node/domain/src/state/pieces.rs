@@ -1,6 +1,6 @@
 //! The state as a stream of bounded pieces, for snapshots, and back.
 
-use super::{Environment, EnvironmentAbout, Left, Receipt, State};
+use super::{Environment, EnvironmentAbout, FinalAnswer, Left, Receipt, State};
 use crate::areas::AreaRow;
 use crate::guard::GuardPiece;
 use crate::identity::IdentityPiece;
@@ -49,6 +49,8 @@ pub enum Piece {
     Area(Box<AreaRow>),
     /// Comes after its environment.
     Reserved(EnvironmentName, SecretPath, Left),
+    /// Oldest first.
+    FinalAnswer(Box<FinalAnswer>),
 }
 
 /// Why pieces do not make a state.
@@ -97,6 +99,7 @@ impl State {
             .chain(self.areas.rows().map(|row| Piece::Area(Box::new(row))))
             .chain(self.rotation.pieces().map(Piece::Rotation))
             .chain(self.receipts.iter().map(|receipt| Piece::Receipt(receipt.clone())))
+            .chain(self.final_answers.iter().map(|answer| Piece::FinalAnswer(Box::new(answer.clone()))))
     }
 
     /// The state that starts with this piece.
@@ -147,6 +150,7 @@ impl State {
             Piece::Area(row) => self.areas.take(*row),
             Piece::Rotation(piece) => self.rotation.take(piece),
             Piece::Receipt(receipt) => self.receipts.remember(receipt),
+            Piece::FinalAnswer(answer) => self.final_answers.remember(*answer),
             Piece::Reserved(name, path, lost) => {
                 self.environments.get_mut(&name).ok_or(BadPieces::OutOfPlace)?.reserved.insert(path, lost);
             }

@@ -466,6 +466,14 @@ fn the_piece_of_a_path_that_was_left_never_drifts() {
 }
 
 #[test]
+fn the_piece_of_a_final_answer_never_drifts() {
+    let refusal = Some(Rejection::not_found("secret", "db/old"));
+    let answer = node_domain::state::FinalAnswer { key: 70_001, index: Revision(300), stamp: Stamp(9), refusal };
+    let piece = Piece::FinalAnswer(Box::new(answer));
+    assert_golden("final_answer_pieces", &[(piece_name(&piece).to_owned(), hex(&codec::encode(Kind::StatePiece, &piece)))]);
+}
+
+#[test]
 fn the_golden_pieces_still_make_a_state() {
     let mut pieces =
         read_golden("pieces").into_iter().map(|(_, text)| codec::decode::<Piece>(Kind::StatePiece, &unhex(&text)).unwrap());
@@ -483,6 +491,7 @@ fn piece_name(piece: &Piece) -> &'static str {
         Piece::Token(_) => "Token",
         Piece::Policy(_) => "Policy",
         Piece::Receipt(_) => "Receipt",
+        Piece::FinalAnswer(_) => "FinalAnswer",
         Piece::Role(_) => "Role",
         Piece::Keys(_) => "Keys",
         Piece::Identity(_) => "Identity",

@@ -305,6 +305,7 @@ fn assert_same_as_listed(one: &Listed<'_>, other: &State) {
             (Piece::Token(one), Piece::Token(other)) => one == other,
             (Piece::Policy(one), Piece::Policy(other)) => one == other,
             (Piece::Receipt(one), Piece::Receipt(other)) => one == other,
+            (Piece::FinalAnswer(one), Piece::FinalAnswer(other)) => one == other,
             (Piece::Role(one), Piece::Role(other)) => one == other,
             (Piece::Identity(one), Piece::Identity(other)) => one == other,
             (Piece::Keys(one), Piece::Keys(other)) => one == other,

@@ -65,6 +65,7 @@ impl Edits for EditsService {
 
     async fn update(&self, request: Request<v1::UpdateObjectRequest>) -> Result<Response<v1::EditReport>, Status> {
         let (asker, request) = self.receive(request)?;
+        let asker = asker.answering(&[&request.encode_to_vec()]);
         let (object, read, write) = updatable(&request.kind)?;
         let (schema, mut key) = (Schema::of(object.kind), ObjectKey(request.key));
         // The read checks the permission before anything is said about the object, and brings this node up to date.

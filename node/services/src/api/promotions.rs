@@ -5,7 +5,7 @@ mod show;
 
 use crate::api::convert;
 use crate::api::writing::Holding;
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, TRIES, served};
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use compare::difference;
 use node_core::engine::View;
 use node_core::status::Refused;
@@ -48,17 +48,7 @@ served! {
 impl PromotionsService {
     async fn plan(&self, call: Call<v1::PlanPromotionRequest>) -> Reply<v1::Promotion> {
         let (caller, message) = self.0.receive_change(call, Operation::PromotionPlan);
-        let mut tries = TRIES;
-        let done = loop {
-            tries -= 1;
-            let command = self.0.parse_plan(&caller, &message).await;
-            match self.0.decided(&caller, &message, command).await? {
-                // This node was behind: it compared other versions than the leader knows.
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(rejection) => return Err(rejection.into()),
-                Ok(done) => break done,
-            }
-        };
+        let done = self.0.submit_rebuilding(&caller, &message, true, || self.0.parse_plan(&caller, &message)).await?;
         let Answer::Versions(ids) = &done.answer else {
             return Err(Refused::failed_precondition("this request id was used for another request"));
         };

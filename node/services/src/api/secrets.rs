@@ -4,7 +4,7 @@ use crate::api::cursor;
 use crate::api::rotation::{copies, warnings};
 use crate::api::{convert, listing, reading, watch};
 use crate::request::grpc::Messages;
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, TRIES, served};
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use futures::{Stream, StreamExt};
 use node_core::status::{Code, Refused};
 use node_domain::areas::posture::ExpirySettings;
@@ -173,16 +173,9 @@ impl SecretsService {
     async fn patch(&self, call: Call<v1::PatchRequest>) -> Reply<v1::PutResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SecretPatch);
         // Without an expectation of the caller's own, what was merged into a version that was not the newest is merged again.
-        let mut tries = if message.expect.is_some() { 1 } else { TRIES };
-        loop {
-            tries -= 1;
-            let command = self.0.parse_patch(&caller, &message).await;
-            match self.0.decided(&caller, &message, command).await? {
-                Err(Rejection::Conflict { .. } | Rejection::RulesMoved { .. }) if tries > 0 => {}
-                Err(rejection) => return Err(rejection.into()),
-                Ok(done) => return written(&caller, &done, &message.environment, &message.path),
-            }
-        }
+        let build = || self.0.parse_patch(&caller, &message);
+        let done = self.0.submit_rebuilding(&caller, &message, message.expect.is_none(), build).await?;
+        written(&caller, &done, &message.environment, &message.path)
     }
 
     pub async fn get(&self, call: Call<v1::GetRequest>) -> Reply<v1::GetResponse> {

@@ -4,6 +4,7 @@ use crate::request::caller::{Oversized, Shown};
 use crate::request::warnings::Warnings;
 use axum::http::HeaderMap;
 use node_core::status::Refused;
+use node_domain::decide::Attempt;
 use node_domain::policy::acl::AclRequest;
 use rustls_pki_types::CertificateDer;
 use std::net::IpAddr;
@@ -31,6 +32,8 @@ pub struct Call<T> {
     pub(crate) vault: Option<Arc<AclRequest>>,
     /// Set when the effect of its command is wanted.
     pub(crate) edit: Option<Arc<super::Edit>>,
+    /// How it relates to the client's request. Only this process can set it.
+    pub(crate) attempt: Attempt,
     /// What the handler has to say besides its answer.
     pub warnings: Warnings,
 }
@@ -62,6 +65,7 @@ impl<T> Call<T> {
             oversized: None,
             vault: None,
             edit: None,
+            attempt: Attempt::default(),
             warnings: Warnings::default(),
         }
     }

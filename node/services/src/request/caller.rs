@@ -7,6 +7,7 @@ use crate::traces::Traced;
 use node_core::clock::Clock;
 use node_core::engine::View;
 use node_core::network::{Network, network};
+use node_domain::decide::Attempt;
 use node_domain::ids::TokenHash;
 use node_domain::operation::Operation;
 use node_domain::policy::Asking;
@@ -65,6 +66,9 @@ pub struct Caller {
     pub(crate) vault: Option<Arc<AclRequest>>,
     /// Set when the effect of its command is wanted.
     pub(crate) edit: Option<Arc<super::Edit>>,
+    pub(crate) attempt: Attempt,
+    /// The newest record that this node had applied when the call arrived.
+    pub(crate) revision_at_arrival: u64,
     pub(crate) warnings: Warnings,
 }
 
@@ -77,7 +81,7 @@ impl Caller {
         caller.ask.fingerprint = uuid::Uuid::new_v4().as_u64_pair().0 | 1;
         caller.deadline = Instant::now() + DEADLINE_DEFAULT;
         caller.shown.is_known = false;
-        caller.edit = None;
+        (caller.edit, caller.attempt) = (None, Attempt::default());
         caller
     }
 
@@ -215,6 +219,8 @@ mod tests {
             is_early: false,
             vault: None,
             edit: None,
+            attempt: Attempt::default(),
+            revision_at_arrival: 0,
             warnings: Warnings::default(),
         }
     }

@@ -22,6 +22,7 @@ use node_core::engine::{Engine, Lost, View};
 use node_core::gate::Gate;
 use node_core::repair::values::ValueRepair;
 use node_core::status::Refused;
+use node_domain::decide::Attempt;
 use node_domain::identity::LoginCommand;
 use node_domain::ids::{ConnectionName, EnvironmentName, TokenHash};
 use node_domain::limits;
@@ -37,8 +38,6 @@ use std::time::Duration;
 use storage::planted;
 use tokio::time::Instant;
 
-/// How many times a change is tried that rests on this node's view, when the leader has a newer one.
-pub const TRIES: usize = 5;
 /// How often this node looks for a change that another node has just made.
 pub(super) const NEWS_LOOK: Duration = Duration::from_millis(25);
 /// How long a request that needs a feature level waits on a node that has just started, and has no state yet.
@@ -120,15 +119,28 @@ impl ServiceContext {
     }
 
     fn take_in<T>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
-        let Call { message, headers, address, certificates, has_one_address, shown, oversized, vault, edit, warnings } = call;
-        let rest = Call { message: (), headers, address, certificates, has_one_address, shown, oversized, vault, edit, warnings };
+        let Call { message, headers, address, certificates, has_one_address, shown, oversized, vault, edit, attempt, warnings } =
+            call;
+        let rest = Call {
+            message: (),
+            headers,
+            address,
+            certificates,
+            has_one_address,
+            shown,
+            oversized,
+            vault,
+            edit,
+            attempt,
+            warnings,
+        };
         (self.caller_of(rest, operation), message)
     }
 
     /// Who makes a call, and how long he waits.
     fn caller_of(&self, call: Call<()>, operation: Operation) -> Caller {
         let shown = self.shown(&call);
-        let Call { headers, address, has_one_address, oversized, vault, edit, warnings, .. } = call;
+        let Call { headers, address, has_one_address, oversized, vault, edit, attempt, warnings, .. } = call;
         let asked_id =
             headers.get("x-request-id").map(|value| value.to_str().ok().and_then(|text| uuid::Uuid::try_parse(text).ok()));
         let flaw = matches!(asked_id, Some(None)).then(|| Rejection::invalid("x-request-id must be a UUID"));
@@ -139,7 +151,9 @@ impl ServiceContext {
         let deadline = Instant::now() + timeout.unwrap_or(DEADLINE_DEFAULT).min(DEADLINE_MAX);
         let patience = if has_one_address { PATIENCE_OF_ONE_ADDRESS } else { PATIENCE };
         let traced = self.traces.begin(&headers);
+        let attempt = edit.as_ref().filter(|edit| edit.options.dry_run).map_or(attempt, |_| Attempt::UNTRACKED);
         Caller {
+            attempt,
             flaw,
             deadline,
             patience,
@@ -167,7 +181,7 @@ impl ServiceContext {
             address,
         };
         let deadline = Instant::now() + DEADLINE_DEFAULT;
-        let is_early = !self.view().state.is_founded();
+        let view = self.view();
         Caller {
             ask,
             clock: self.authn.clock.clone(),
@@ -178,7 +192,9 @@ impl ServiceContext {
             shown,
             flaw: None,
             throttled: None,
-            is_early,
+            is_early: !view.state.is_founded(),
+            attempt: Attempt::default(),
+            revision_at_arrival: view.state.revision().0,
             vault: None,
             edit: None,
             warnings: Warnings::default(),
@@ -241,7 +257,12 @@ impl ServiceContext {
         operation: Operation,
         without: impl FnOnce(&mut T),
     ) -> (Caller, T) {
-        let (caller, message) = self.receive(call, operation);
+        // A corrected password is another request. The token's text is stored nowhere, so a hash that includes it reveals nothing.
+        let token = call.bearer_token().map(|token| zeroize::Zeroizing::new(token.to_owned()));
+        let (mut caller, message) = self.receive(call, operation);
+        if let Some(token) = token {
+            self.identify(&mut caller, &[token.as_bytes(), &zeroize::Zeroizing::new(message.encode_to_vec())]);
+        }
         let mut rest = message.clone();
         without(&mut rest);
         (self.fingerprinted(caller, &rest), message)
@@ -258,6 +279,9 @@ impl ServiceContext {
         asked.extend_from_slice(&(operation as u16).to_be_bytes());
         message.encode(&mut *asked).expect("a vector takes every byte");
         caller.ask.fingerprint = self.sealing.fingerprint(&asked);
+        if caller.edit.is_some() {
+            self.identify(&mut caller, &[&asked]);
+        }
         caller
     }
 
@@ -276,7 +300,7 @@ impl ServiceContext {
         asked: &(dyn Asked + Sync),
         command: Result<Command, Rejection>,
     ) -> impl Future<Output = Result<Done, Refused>> + Send {
-        async move { Ok(self.decided(caller, asked, command).await??) }
+        async move { self.decided(caller, asked, command).await?.map_err(|rejection| self.refusal(caller, rejection)) }
     }
 
     /// As `submit`, for who goes on from a refusal: the outer error is that there is no outcome.
@@ -321,7 +345,17 @@ impl ServiceContext {
             Some(throttled) if throttled.is_recorded => malformed(throttled.rejection.clone()),
             Some(throttled) => return Ok(Err(throttled.rejection.clone())),
         };
-        let began = Instant::now();
+        self.outcome_of(caller, operation, command).await
+    }
+
+    /// Submits the command that `decided` has chosen, and measures and traces it.
+    async fn outcome_of(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        command: Command,
+    ) -> Result<Result<Done, Rejection>, Refused> {
+        let (began, command) = (Instant::now(), caller.attempting(&self.view().state, command));
         let submitted = match self.submit_for(caller, command).await {
             Ok(submitted) => submitted,
             Err(rejection) => return Ok(Err(rejection)),
@@ -339,6 +373,9 @@ impl ServiceContext {
         record_metrics(operation, began, decided.answer.as_ref().err());
         if caller.is_early && matches!(decided.answer, Err(Rejection::NotAuthenticated)) {
             return Err(Refused::unavailable(NOT_JOINED));
+        }
+        if decided.follows_lost_copy && decided.answer.as_ref().is_err_and(|why| caller.is_left_open_by(&view.state, why)) {
+            return Err(Lost::Unknown("the leader did not answer the first attempt, and refused the second".into()).into());
         }
         if decided.answer.is_ok() && caller.operation.creates_key() {
             self.backup.save_through(view.state.stamp()).await;
@@ -361,24 +398,6 @@ impl ServiceContext {
             // Boxed, so that the future of every other call is smaller.
             Box::pin(self.submit_unknown(caller, command)).await
         }
-    }
-
-    /// As `submit`, for a command that carries values held against rules: where the rules moved meanwhile, it is made again.
-    pub async fn submit_checked<F: Future<Output = Result<Command, Rejection>> + Send>(
-        &self,
-        caller: &Caller,
-        asked: &(dyn Asked + Sync),
-        parse: impl Fn() -> F + Send + Sync,
-    ) -> Result<Done, Refused> {
-        for _ in 1..TRIES {
-            let command = parse().await;
-            match self.decided(caller, asked, command).await? {
-                Err(Rejection::RulesMoved { .. }) => {}
-                decided => return Ok(decided?),
-            }
-        }
-        let command = parse().await;
-        self.submit(caller, asked, command).await
     }
 
     /// The environment with this name. One that this node does not know may be new: it catches up once before it says no.

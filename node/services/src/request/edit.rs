@@ -4,6 +4,7 @@ use super::{Asked, Caller, Done, ServiceContext};
 use futures::future::BoxFuture;
 use node_core::engine::View;
 use node_core::status::Refused;
+use node_domain::decide::Attempt;
 use node_domain::policy::Capability;
 use node_domain::{Command, Event, Head, Rejection, State};
 use parking_lot::Mutex;
@@ -129,7 +130,8 @@ impl ServiceContext {
         (before, report): (&Arc<View>, Option<v1::EditReport>),
     ) -> Result<Result<Done, Rejection>, Refused> {
         let command = if edit.merged_with.is_some() { command.if_unchanged_since(&before.state) } else { command };
-        let decided = self.decided(caller, asked, Ok(command)).await?;
+        let merging = caller.retrying_conflicts(edit.merged_with.is_some() && report.is_some());
+        let decided = self.decided(&merging, asked, Ok(command)).await?;
         match (&decided, report) {
             (Ok(_), Some(report)) => edit.finish(report, true),
             (Ok(done), None) => edit.finish(edit.report(caller, before, &done.view).await?, true),
@@ -142,6 +144,7 @@ impl ServiceContext {
     /// Decides and applies a command as the leader does, on a copy of `view`.
     fn preview(&self, caller: &Caller, view: &View, command: Command) -> Result<Result<Done, Rejection>, Refused> {
         let mut head = Head::new(view.state.clone());
+        let command = Command::Attempt { attempt: Attempt::UNTRACKED, command: Box::new(command) };
         let decided = head.decide_at(self.authn.clock.times(&view.state), caller.ask.clone(), caller.sending(command));
         let (decision, answer) = decided.map_err(|misfit| Refused::fault("previewing an edit", &misfit))?;
         if matches!(decision.events.first(), Some(Event::AnsweredAgain { .. })) {

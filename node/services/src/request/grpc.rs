@@ -60,6 +60,7 @@ impl<T> From<Request<T>> for Call<T> {
             oversized,
             vault,
             edit: extensions.remove(),
+            attempt: extensions.remove().unwrap_or_default(),
             warnings: Warnings::default(),
         }
     }

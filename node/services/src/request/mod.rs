@@ -11,6 +11,7 @@ pub mod grpc;
 pub mod json_limits;
 mod operation_metrics;
 pub mod refusals;
+mod retries;
 pub mod streams;
 pub mod throttle;
 mod unwrap_locks;
@@ -18,8 +19,9 @@ mod warnings;
 
 pub use call::{Call, Reply};
 pub use caller::{Asked, Caller, OneAddress, Oversized, Shown};
-pub use context::{Done, ServiceContext, TRIES};
+pub use context::{Done, ServiceContext};
 pub use edit::{Describe, Edit, EditOutcome, Transition};
 pub use grpc::{gated, served, sized};
+pub use retries::TRIES;
 pub use unwrap_locks::UnwrapLocks;
 pub use warnings::Warnings;

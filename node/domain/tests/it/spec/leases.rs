@@ -125,7 +125,7 @@ fn renew(increment_ms: u64) -> Request {
     })
 }
 
-fn revoke_those(which: Which) -> Request {
+pub(crate) fn revoke_those(which: Which) -> Request {
     Box::new(|_| command(LeasesCommand::Revoke { environment: environment(HOME), which }))
 }
 

@@ -16,6 +16,7 @@ mod effects;
 mod environment_deletion;
 mod environments;
 mod exposures;
+mod final_answers;
 mod founding;
 pub(crate) mod guard;
 mod hiding;

@@ -159,8 +159,8 @@ fn another_token_of_the_same_name_is_not_told_whether_it_guessed_what_was_put() 
 }
 
 #[test]
-fn a_refused_request_leaves_no_receipt_and_may_be_asked_again() {
-    given([])
+fn a_refusal_is_not_remembered_while_a_member_of_an_earlier_release_remains() {
+    given([members::all_understand(node_domain::operation::MAINTENANCE_LEVEL)])
         .when_under((1, 1), "root", patch("a"))
         .then_refuses("secret a does not exist")
         .and(added("a", 1))

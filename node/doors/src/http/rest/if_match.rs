@@ -7,6 +7,7 @@ use super::edit::{self, Reported};
 use super::warnings::subject;
 use crate::http::body::Refused;
 use crate::inside::Asker;
+use axum::http::{header::IF_MATCH, request::Parts};
 use node_core::status::REASON;
 use node_services::request::TRIES;
 use prost_reflect::{DynamicMessage, Value};
@@ -14,6 +15,12 @@ use tonic::Status;
 
 /// A version that no secret has. A change that expects it is refused, after the permission check and with a record.
 const NO_VERSION: u64 = u64::MAX;
+
+/// Identifies a request with `If-Match` by what the client sent, because two of its attempts may expect different versions.
+pub(super) fn identify(asker: Asker, request: &Parts, body: &str) -> Asker {
+    let (Some(condition), Some(target)) = (request.headers.get(IF_MATCH), request.uri.path_and_query()) else { return asker };
+    asker.answering(&[request.method.as_str().as_bytes(), target.as_str().as_bytes(), condition.as_bytes(), body.as_bytes()])
+}
 
 /// The versions that a change may replace.
 #[derive(Debug, PartialEq, Eq)]
@@ -48,7 +55,8 @@ impl IfMatch {
         }
     }
 
-    /// Sends the change. It is sent again if the secret was at another matching version than this node knew.
+    /// Sends the change. It is sent again if the secret was at another matching version than this node knew. If the request has an
+    /// idempotency key, a mismatch is sent again too, which makes it final.
     ///
     /// # Errors
     /// The refusal of the change.
@@ -58,6 +66,7 @@ impl IfMatch {
         asker: Asker,
         mut message: DynamicMessage,
         options: Option<proto::v1::EditOptions>,
+        has_key: bool,
     ) -> Result<Reported, Status> {
         let environment =
             message.get_field_by_name("environment").and_then(|name| name.as_str().map(str::to_owned)).unwrap_or_default();
@@ -68,15 +77,17 @@ impl IfMatch {
             _ => asker.live_version(&environment, &path),
         };
         let matching = || current().filter(|version| self.allows(*version));
-        for _ in 0..TRIES {
+        for attempt in 0..TRIES {
             let version = matching();
+            let is_mismatch = version.is_none() && attempt > 0;
             if let Some(expectation) = message.get_field_by_name_mut("expect").and_then(Value::as_message_mut) {
                 expectation.set_field_by_name("version", Value::U64(version.unwrap_or(NO_VERSION)));
             }
-            match edit::ask(call, asker.clone(), message.clone(), options.clone()).await {
+            match edit::ask(call, asker.clone().retrying_conflicts(!is_mismatch), message.clone(), options.clone()).await {
                 Err(status) if status.metadata().get(REASON).is_some_and(|reason| reason == "conflict") => {
                     // This node has applied the record of the refusal, so it is up to date now.
-                    if matching().is_none() {
+                    let is_final = status.metadata().contains_key(proto::FINAL_METADATA);
+                    if is_mismatch || is_final || (!has_key && matching().is_none()) {
                         let why = format!("{path} does not exist, or its version does not match If-Match");
                         return Err(Status::with_metadata(status.code(), why, status.metadata().clone()));
                     }

@@ -106,8 +106,10 @@ async fn answer(
         if !body::read(body).await?.is_empty() {
             return Err(Refused::invalid("this request takes no body: pass its parameters in the query string"));
         }
+        asker = if_match::identify(asker, &parts, "");
     } else {
         let text = document(&parts.headers, body).await?;
+        asker = if_match::identify(asker, &parts, &text);
         let most = body_limits(operation);
         message = if let Err(excess) = most.check(text.as_bytes()) {
             // The service gets the names in the address, for the record.
@@ -130,7 +132,9 @@ async fn answer(
     let written = (operation.method != Method::GET).then(|| warnings::subject(&message));
     let options = edit::options(operation.call, parts.uri.query().unwrap_or_default())?;
     let answer = match &condition {
-        versions::Condition::OfChangeAmong(wanted) => wanted.send(call, asker, message, options).await,
+        versions::Condition::OfChangeAmong(wanted) => {
+            wanted.send(call, asker, message, options, parts.headers.contains_key(IDEMPOTENCY_KEY)).await
+        }
         _ => edit::ask(call, asker, message, options).await,
     };
     let ((mut answer, in_metadata), report) = answer.map_err(|status| condition.refused(status))?;

@@ -258,6 +258,7 @@ fn problem() -> Value {
             "reason": { "type": "string", "description": "A stable, machine-readable error code." },
             "hint": { "type": "string", "description": "What to do about it." },
             "outcome": { "type": "string", "description": "`unknown` if the change may have been applied, or may still be." },
+            "final_for": { "type": "string", "description": "The request id, if no attempt of the request was or will be applied." },
             "retry_after_ms": { "type": "integer" },
         },
     })

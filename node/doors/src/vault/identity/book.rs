@@ -90,7 +90,7 @@ impl Book<'_> {
                 Ok(Planned { changes, answer, .. }) if changes.is_empty() => return Ok(answer),
                 Ok(Planned { subject, changes, answer }) => {
                     let command = EntitiesCommand::Change { operation, subject, changes };
-                    match self.vault.door.decided(&caller, &asked, Ok(entities(command))).await? {
+                    match self.vault.door.decided(&caller.retrying_conflicts(left > 0), &asked, Ok(entities(command))).await? {
                         Err(Rejection::Conflict { .. }) if left > 0 => {}
                         Err(rejection) => return Err(Refused::from(rejection).into()),
                         Ok(_) => return Ok(answer),

@@ -5,7 +5,7 @@ mod proposal;
 mod show;
 
 use crate::api::convert;
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, TRIES, served};
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::changes::ChangesCommand;
@@ -55,16 +55,8 @@ impl ChangesService {
 
     async fn propose(&self, call: Call<v1::ProposeChangeRequest>) -> Reply<v1::ChangeRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::ChangePropose);
-        let mut tries = TRIES;
-        let done = loop {
-            tries -= 1;
-            let parsed = proposal::parse(&self.0, &caller, &message).await;
-            match self.0.decided(&caller, &message, parsed.map(command)).await? {
-                // This node was behind, and compared other versions or rules than the leader has.
-                Err(Rejection::Conflict { .. } | Rejection::RulesMoved { .. }) if tries > 0 => {}
-                decided => break decided?,
-            }
-        };
+        let build = || async { proposal::parse(&self.0, &caller, &message).await.map(command) };
+        let done = self.0.submit_rebuilding(&caller, &message, true, build).await?;
         let Answer::Written { version: id, .. } = done.answer else {
             return Err(Refused::failed_precondition("this request id was used for another request"));
         };

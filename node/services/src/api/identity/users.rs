@@ -14,8 +14,6 @@ use node_domain::policy::Capability;
 use proto::v1;
 use std::sync::Arc;
 
-/// How often a code or a password is checked again because the user was changed meanwhile, or is news to this node.
-const TRIES: usize = 3;
 /// The most warnings about the likely duplicates of one new user.
 const DUPLICATES_NAMED_MAX: usize = 3;
 
@@ -294,17 +292,9 @@ impl UsersService {
 
     async fn confirm_totp(&self, call: Call<v1::ConfirmTotpRequest>) -> Reply<v1::UserResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::UserTotpConfirm);
-        let mut tries = TRIES;
-        loop {
-            tries -= 1;
-            let known = self.0.check_known(&caller).await;
-            let command = known.and_then(|()| self.confirmation(&message)).map(identity);
-            match self.0.decided(&caller, &message, command).await? {
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(rejection) => return Err(rejection.into()),
-                Ok(done) => return Ok(v1::UserResponse { index: done.index, has_remaining: false }),
-            }
-        }
+        let build = || async { self.0.check_known(&caller).await.and_then(|()| self.confirmation(&message)).map(identity) };
+        let done = self.0.submit_rebuilding(&caller, &message, true, build).await?;
+        Ok(v1::UserResponse { index: done.index, has_remaining: false })
     }
 
     async fn remove_totp(&self, call: Call<v1::UserRequest>) -> Reply<v1::UserResponse> {

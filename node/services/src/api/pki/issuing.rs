@@ -93,9 +93,9 @@ impl PkiService {
                 Ok((place, made)) => (Ok(command(place, PkiAsk::Issue(made.issuing.clone()))), Some(made)),
                 Err(rejection) => (Err(rejection), None),
             };
-            let done = match self.0.decided(caller, message as &(dyn Asked + Sync), ask).await? {
+            let done = match self.0.decided(&caller.retrying_conflicts(tries > 0), message as &(dyn Asked + Sync), ask).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => continue,
-                decided => decided?,
+                decided => decided.map_err(|rejection| self.0.refusal(caller, rejection))?,
             };
             // Only a request that is asked for the first time is answered with its record.
             let known = self.known(message, &done)?;

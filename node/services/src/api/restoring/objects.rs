@@ -61,6 +61,7 @@ pub(super) fn object_of(piece: &Piece) -> Reported {
         | Piece::Left(..)
         | Piece::Reserved(..)
         | Piece::Receipt(_)
+        | Piece::FinalAnswer(_)
         | Piece::Keys(_)
         | Piece::Recovery(_)
         | Piece::Members(_)

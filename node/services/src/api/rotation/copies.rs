@@ -83,7 +83,7 @@ impl Reads {
         let lines = describe(caller, &self.asked, &values, NAMED_IN_ERROR_MAX);
         let text = format!("{refused}; {}", lines.join("; "));
         match &refused {
-            Refused::Rejected(rejection) if !lines.is_empty() => match **rejection {
+            Refused::Rejected(rejection) | Refused::Final { rejection, .. } if !lines.is_empty() => match **rejection {
                 Rejection::Invalid { .. } => Refused::invalid_argument(text),
                 Rejection::NotFound { .. } => Refused::not_found(text),
                 _ => refused,

@@ -3,7 +3,7 @@
 use super::{OfKey, TransitService, transit};
 use crate::api::convert;
 use crate::api::writing::sealing;
-use crate::request::{Caller, Done, TRIES};
+use crate::request::{Caller, Done};
 use crate::transit::{Backup, draw, from_base64, sealed};
 use bytes::Bytes;
 use node_core::status::Refused;
@@ -32,15 +32,8 @@ impl TransitService {
 
     /// Adds a version. Where another one came first, that is the one before it.
     pub(super) async fn rotated(&self, caller: &Caller, message: &v1::TransitKeyRequest) -> Result<Done, Refused> {
-        let mut tries = TRIES;
-        loop {
-            tries -= 1;
-            let command = self.next_version(caller, message).await;
-            match self.0.decided(caller, message, command.map(transit)).await? {
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                decided => return decided.map_err(Refused::from),
-            }
-        }
+        let build = || async { self.next_version(caller, message).await.map(transit) };
+        self.0.submit_rebuilding(caller, message, true, build).await
     }
 
     async fn next_version(&self, caller: &Caller, message: &v1::TransitKeyRequest) -> Result<TransitCommand, Rejection> {

@@ -1,0 +1,211 @@
+//! Answers a request whose id was seen before, and chooses which answers are final.
+//!
+//! An applied change leaves a receipt under its request id. A change that is refused, or has nothing to do, leaves a final answer under its
+//! id, message and token together. So the id stays usable with a corrected message or after a new login.
+
+use super::{Answer, Context, Decided, Desk, areas, decide_new, describe_briefly};
+use crate::batch::leaves_receipt;
+use crate::command::Command;
+use crate::event::Event;
+use crate::head::Ask;
+use crate::identity::IdentityCommand;
+use crate::ids::{Revision, Stamp, Times};
+use crate::keys::KeysAnswer;
+use crate::operation::{FINAL_ANSWERS_LEVEL, Operation};
+use crate::rejection::Rejection;
+use crate::state::{FinalAnswer, Receipt, State};
+use serde::{Deserialize, Serialize};
+
+/// From this feature level on the token is part of what was asked.
+const TOKEN_COUNTED: u32 = 2;
+
+/// How a command relates to the client's request, if the node does more than pass that on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attempt {
+    /// Keyed hash of the client's request and its id, if attempts of it can lead to different messages. 0: no answer is final.
+    pub request: Option<u64>,
+    /// After a conflict, the node submits another command instead of answering.
+    pub retries_conflict: bool,
+}
+
+impl Attempt {
+    /// For a command that is never applied, such as a dry run.
+    pub const UNTRACKED: Attempt = Attempt { request: Some(0), retries_conflict: false };
+
+    /// Whether the node submits another command after this refusal.
+    #[must_use]
+    pub fn is_retried_after(self, rejection: &Rejection) -> bool {
+        self.retries_conflict && matches!(rejection, Rejection::Conflict { .. })
+    }
+}
+
+/// Whether a refusal ends its request. After the others, clients are told to send the same request again.
+fn is_final(rejection: &Rejection) -> bool {
+    match rejection {
+        Rejection::Denied { .. }
+        | Rejection::Violation { .. }
+        | Rejection::Invalid(_)
+        | Rejection::NotFound { .. }
+        | Rejection::NotReadable { .. }
+        | Rejection::Conflict { .. }
+        | Rejection::Exists { .. }
+        | Rejection::Limit(_)
+        | Rejection::AgainstRule { .. }
+        | Rejection::ApprovalRequired { .. }
+        | Rejection::UnwrappedBefore { .. } => true,
+        Rejection::NotAuthenticated
+        | Rejection::NotLoggedIn(_)
+        | Rejection::Throttled { .. }
+        | Rejection::Sealed { .. }
+        | Rejection::NodeFault(_)
+        | Rejection::RulesMoved { .. }
+        | Rejection::RequestReused(_) => false,
+    }
+}
+
+/// Never 0.
+fn short_hash(parts: &[&[u8]]) -> u64 {
+    let hash = parts.iter().fold(&mut blake3::Hasher::new(), |hasher, part| hasher.update(part)).finalize();
+    u64::from_be_bytes(std::array::from_fn(|index| hash.as_bytes()[index])) | 1
+}
+
+impl Context {
+    /// What is kept of the request's content. Another token of the same name is another caller: it is not told whether it has guessed what
+    /// was put. The leader's state says whether the token counts: nodes that take a request may be at different levels for a moment.
+    fn kept_fingerprint(&self, state: &State) -> u64 {
+        match self.credential {
+            Some(credential) if self.fingerprint != 0 && state.members.level() >= TOKEN_COUNTED => {
+                short_hash(&[&self.fingerprint.to_be_bytes(), &credential])
+            }
+            _ => self.fingerprint,
+        }
+    }
+
+    /// The key of this request's final answer. Reads have none.
+    fn answer_key(&self) -> Option<u64> {
+        let credential = self.credential?;
+        match (self.attempt.request, self.fingerprint) {
+            (Some(0), _) | (None, 0) => None,
+            (Some(request), _) => Some(short_hash(&[&request.to_be_bytes(), &credential])),
+            (None, message) => Some(short_hash(&[&self.request, &message.to_be_bytes(), &credential])),
+        }
+    }
+
+    /// The [`fingerprint`](crate::Decision::fingerprint) of a decision. Only the leader chooses what is final, so that nodes of two
+    /// releases cannot disagree about it.
+    pub(crate) fn recorded_fingerprint(&self, state: &State, is_authenticated: bool, events: &[Event]) -> u64 {
+        if state.members.level() < FINAL_ANSWERS_LEVEL || leaves_receipt(events) {
+            return self.kept_fingerprint(state);
+        }
+        let is_remembered = || match events.first() {
+            // A refused read can be the answer to a change that it is part of.
+            Some(Event::Refused { operation, rejection, .. }) => {
+                (operation.may_change_state() || self.attempt.request.is_some())
+                    && is_final(rejection)
+                    && !self.attempt.is_retried_after(rejection)
+            }
+            _ => events.iter().any(|event| event.operation().may_change_state() && !event.is_accompanying()),
+        };
+        let key = self.answer_key().filter(|_| is_authenticated && is_remembered());
+        key.filter(|_| state.receipts.find(&self.request).is_none()).unwrap_or(0)
+    }
+}
+
+impl State {
+    /// The answer to this request, if it changed nothing and never will.
+    #[must_use]
+    pub fn final_answer(&self, ask: &Ask, attempt: Attempt) -> Option<&FinalAnswer> {
+        let context = Context { attempt, ..ask.at(Times::at(self.stamp())) };
+        self.final_answers.find(context.answer_key()?, self.stamp())
+    }
+
+    /// Whether the request would be answered from a receipt or a final answer. It searches all receipts.
+    #[must_use]
+    pub fn has_answered(&self, ask: &Ask) -> bool {
+        self.final_answer(ask, Attempt::default()).is_some() || self.receipts.find(&ask.request).is_some()
+    }
+}
+
+impl Desk<'_> {
+    /// Refuses a repeated request if the caller may not see any more what it changed: the answer shows how that is now.
+    fn check_still_shown(&self, command: &Command, operation: Operation, subject: &str) -> Result<(), Rejection> {
+        if let Some(capability) = operation.capability().filter(|_| operation.answers_with_what_stands()) {
+            self.permit_system(capability, subject)?;
+        }
+        match command {
+            Command::Identity(command) => match &**command {
+                IdentityCommand::RenewToken { accessor: Some(accessor), .. }
+                | IdentityCommand::ExtendToken { accessor: Some(accessor), .. } => self.token_at(*accessor).map(drop),
+                _ => Ok(()),
+            },
+            Command::Guard(command) => command.changed_promotion().map_or(Ok(()), |id| self.promotion(id).map(drop)),
+            Command::Rotation(command) => self.check_still_seen(command),
+            Command::Area(command) => areas::permit_again(self, command),
+            // The node that was asked shows him this promotion no more.
+            Command::Malformed { operation: Operation::PromotionApply, rejection, .. } => Err(rejection.clone()),
+            // The node that was asked checked the rights before it did work for the command, and denied it. Or it checked nothing, because
+            // the caller asks too much.
+            Command::Malformed {
+                rejection: refused @ (Rejection::Denied { .. } | Rejection::Violation { .. } | Rejection::Throttled { .. }),
+                ..
+            } => Err(refused.clone()),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn answer_again(&self, receipt: &Receipt, command: &Command) -> Decided {
+        // Questions have no fingerprint: the answer to something else is no answer to one.
+        // What was done before the token counted is known by its content alone.
+        let asked = self.context.fingerprint;
+        let same = asked != 0
+            && [asked, self.context.kept_fingerprint(self.state)].contains(&receipt.fingerprint)
+            && receipt.actor == self.token.principal;
+        if !same {
+            return Err(Rejection::RequestReused(receipt.index));
+        }
+        self.replay(receipt.index, &Vec::from(receipt.versions.clone()), command)
+    }
+
+    /// Answers a request that changed nothing at first. A success is decided again, because its answer is not stored, but is never applied.
+    pub(super) fn answer_finally(&self, first: &FinalAnswer, command: Command) -> Decided {
+        if let Some(refusal) = &first.refusal {
+            return Err(refusal.clone());
+        }
+        let (events, answer) = decide_new(self, command.clone())?;
+        if leaves_receipt(&events) { self.replay(first.index, &[], &command) } else { Ok((events, answer)) }
+    }
+
+    pub(super) fn final_answer(&self, command: &Command) -> Option<&FinalAnswer> {
+        let found = self.state.final_answers.find(self.context.answer_key()?, self.context.stamp);
+        found.filter(|_| describe_briefly(command).0.may_change_state())
+    }
+
+    fn replay(&self, first: Revision, versions: &[(u64, Option<Stamp>)], command: &Command) -> Decided {
+        let (operation, environment, subject) = describe_briefly(command);
+        self.check_still_shown(command, operation, &subject)?;
+        let answer = match (command, versions) {
+            (
+                Command::Transact { .. }
+                | Command::TransactMany { .. }
+                | Command::Conditional { .. }
+                | Command::Delete { .. }
+                | Command::Undelete { .. }
+                | Command::Destroy { .. }
+                | Command::Move { .. }
+                | Command::PutPolicy { .. }
+                | Command::PutRole { .. },
+                versions,
+            ) => Answer::Versions(versions.iter().map(|(version, _)| *version).collect()),
+            (Command::Guard(command), versions) if command.is_answered_with_versions() => {
+                Answer::Versions(versions.iter().map(|(version, _)| *version).collect())
+            }
+            (Command::Keys(_), [(version, _)]) => {
+                let version = u32::try_from(*version).unwrap_or(u32::MAX);
+                Answer::Keys(Box::new(KeysAnswer::Version(version)))
+            }
+            (_, [(version, expires)]) => Answer::Written { version: *version, expires: *expires },
+            _ => Answer::Done,
+        };
+        Ok((vec![Event::AnsweredAgain { operation, first, environment, subject }], answer))
+    }
+}
