@@ -58,10 +58,13 @@ class Cluster(testkit.Cluster):
     def only_lease(self, role: str) -> Any:
         """Creates dynamic credentials, and returns them once the database has no other dynamic user.
 
-        A request that the client had to repeat leaves a second user, whose password was never delivered. The leader drops it
-        30 s later, which would look like a change by another cluster.
+        A request that the client had to repeat leaves a second user, whose password was never delivered. If the leader
+        dropped it later, that would look like a change by another cluster.
         """
         created = self.json("creds", "create", role)
+        for lease in self.json("lease", "list")["leases"]:
+            if lease["username"] != created["username"]:
+                self.attempt("lease", "revoke", lease["name"])
         until("only the delivered lease is left", lambda: len(self.json("lease", "list")["leases"]) == 1, pause=0.5)
         return created
 

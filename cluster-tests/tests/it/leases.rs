@@ -80,6 +80,26 @@ async fn dies_after_making(cluster: &mut ProcessCluster, node: usize, hold: &Pat
     std::fs::remove_file(hold.join("point")).unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_attempt_ends_no_lease() {
+    let Some(database) = Postgres::start() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    cluster.start_all();
+    cluster.ready().await;
+    let root = cluster.client(None).await;
+    connect(&root, database.port).await;
+    let [revoking, creating] = [(); 2].map(|()| root.with_request_id(uuid::Uuid::new_v4()));
+    let revoke = v1::RevokeLeasesRequest { environment: PLACE.into(), principal: "root".into(), ..Default::default() };
+    assert_eq!(revoking.leases().revoke(revoke.clone()).await.unwrap().count, 0);
+    let delivered = create(&creating).await;
+
+    create(&creating).await;
+    assert_eq!(revoking.leases().revoke(revoke).await.unwrap().count, 0);
+    let known = root.leases().list(v1::ListLeasesRequest { environment: PLACE.into(), ..Default::default() }).await.unwrap();
+    assert!(known.leases.iter().any(|lease| lease.username == delivered.username && lease.state == "active"), "{known:?}");
+}
+
 mod slow {
     use super::*;
 

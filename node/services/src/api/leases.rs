@@ -156,9 +156,12 @@ impl LeasesService {
 
     async fn revoke(&self, call: Call<v1::RevokeLeasesRequest>) -> Reply<v1::RevokeLeasesResponse> {
         let operation = if call.message.forget { Operation::LeaseForget } else { Operation::LeaseRevoke };
-        let (mut caller, message) = self.0.receive_change(call, operation);
+        let (caller, message) = self.0.receive_change(call, operation);
         let mut ended = v1::RevokeLeasesResponse::default();
-        for command in self.revocations(&caller, &message).await {
+        let commands = self.revocations(&caller, &message).await;
+        for (at, command) in commands.iter().enumerate() {
+            // The last command has the request id, so the request counts as answered only after all the others.
+            let mut caller = if at + 1 == commands.len() { caller.clone() } else { caller.again() };
             for _ in 0..ROUNDS_MAX {
                 let done = self.0.submit(&caller, &message, command.clone()).await?;
                 let count = count_of(&done);
@@ -182,6 +185,9 @@ impl LeasesService {
             return vec![Err(rejection)];
         }
         let view = self.0.catch_up(caller).await;
+        if view.state.has_answered(&caller.ask) {
+            return vec![Ok(literal)];
+        }
         let logins = match people::logins(&self.0, caller, &view.state, &message.principal, Reach::Disk).await {
             Ok(logins) => logins,
             Err(why) => return vec![Err(people::unless_denied(&self.0, caller, &literal, why))],

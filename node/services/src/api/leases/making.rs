@@ -43,12 +43,10 @@ pub(super) async fn make(
         let done = door.submit(&caller, message, command).await?;
         let owner = &caller.token_of_answer(&done.view)?.principal;
         let lease = done.view.state.areas().leases.asked_by(owner, &caller.ask.request).cloned();
-        match lease {
-            Some(lease) if lease.beginning.user == login.user => return finish(door, &done, &lease, (login, began)).await,
-            // It was asked before, and the password is lost with the answer.
-            Some(lease) => abandon(door, &lease, "the password was never delivered to the client").await,
-            None => {}
+        if let Some(lease) = lease.filter(|lease| lease.beginning.user == login.user) {
+            return finish(door, &done, &lease, (login, began)).await;
         }
+        // Another attempt has the password. Its lease must stay: this may be the delayed attempt, and the client is using the other.
         caller = caller.again();
     }
     Err(Refused::aborted("the lease ended before its database user was created: try again"))
