@@ -286,8 +286,9 @@ impl Client {
                 choice.failed(index);
             }
             let mut error = ClientError::from_status(&status, request_id, &node.address, attempt + 1);
-            // What one attempt left open, no later failure closes.
-            error.outcome_unknown |= failed.as_ref().is_some_and(|before| before.error.outcome_unknown);
+            // What one attempt left open, only a final refusal closes.
+            let is_final = status.metadata().get(proto::FINAL_METADATA).is_some_and(|id| *id == request_id.to_string());
+            error.outcome_unknown |= !is_final && failed.as_ref().is_some_and(|before| before.error.outcome_unknown);
             let failure = Failure::new(&status, error).after(failed);
             let resume = Instant::now() + retry::wait(attempt + 1);
             if !retry::may_help(&status) || resume >= deadline {

@@ -1,4 +1,4 @@
-"""An attempt without an answer may still arrive, so no later refusal says that nothing was changed."""
+"""An attempt without an answer may still arrive, so only a final refusal says that nothing was changed."""
 
 import pytest
 
@@ -36,11 +36,14 @@ def error_of(call, *arguments, **options):
 
 
 @pytest.mark.parametrize(("failure", "is_unknown"), FAILURES.values(), ids=FAILURES)
-def test_a_refused_retry_is_unknown_if_the_first_attempt_may_arrive(connect, token, failure, is_unknown):
+def test_a_refused_retry_is_unknown_unless_the_refusal_is_final(connect, token, failure, is_unknown):
     client = connect(token=token("read", "create", "update", path="app/*"), cache_ttl=0)
     for path, options in [("app/key", {"if_version": 7}), ("denied", {})]:
         fail_once(client, failure)
-        assert error_of(client.put, path, "x", **options).outcome_unknown == is_unknown
+        assert error_of(client.put, path, "x", **options).outcome_unknown is False
+    # As a server of 0.4.0 refuses it.
+    fail_once(client, failure, lambda: fail_once(client, (412, b'{"reason": "conflict"}', {})))
+    assert error_of(client.put, "app/key", "x", if_version=7).outcome_unknown == is_unknown
     fail_once(client, failure)
     assert not error_of(client.get, "app/key").outcome_unknown
     fail_once(client, failure)

@@ -36,6 +36,7 @@ interface ProblemBody {
   detail?: string;
   hint?: string;
   outcome?: string;
+  final_for?: string;
   /** The Vault API's form. */
   errors?: string[];
 }
@@ -114,7 +115,8 @@ export async function request(method: string, url: string, options: Options = {}
     if (!isTransient || options.isLogin || options.node || delay === undefined) {
       if (status === 401 && granted) [grant, heldGrant].forEach((store) => store.set(null));
       else if (status === 401 && !options.token && !options.isLogin) rejections.set(rejections.get() + 1);
-      // An earlier attempt may still arrive after this one was refused.
+      // Unless the refusal is final, an earlier attempt may still arrive and be applied.
+      mayBeApplied &&= problem.final_for !== headers.get("idempotency-key");
       throw new ApiError(status, mayBeApplied && !options.isLogin ? { ...problem, outcome: "unknown" } : problem);
     }
     await new Promise((resolve) => setTimeout(resolve, delay));

@@ -238,6 +238,19 @@ async fn what_one_attempt_leaves_open_stays_open() {
 }
 
 #[tokio::test]
+async fn only_a_final_refusal_of_the_same_request_settles_an_unknown_outcome() {
+    let id = uuid::Uuid::now_v7();
+    for (final_for, is_unknown) in [(id, false), (uuid::Uuid::now_v7(), true)] {
+        let (mut unknown, mut refused) = (Status::unavailable("the leader changed"), Status::already_exists("a exists"));
+        unknown.metadata_mut().insert("holdfast-outcome", "unknown".parse().unwrap());
+        refused.metadata_mut().insert("holdfast-final", final_for.to_string().parse().unwrap());
+        let node = Node::answering([unknown, refused]);
+        let client = client(&[node.start().await]).await.with_request_id(id);
+        assert_eq!(client.environments().create(create("a")).await.unwrap_err().outcome_unknown, is_unknown);
+    }
+}
+
+#[tokio::test]
 async fn an_unknown_outcome_can_be_asked_again_under_its_id() {
     let node = Node::default();
     let client = client(&[node.start().await]).await;

@@ -213,7 +213,8 @@ class Transport:
                     if document["status"] == 404:
                         advice = self.settings.not_found_advice
                     refusal = from_problem(document, headers["idempotency-key"], advice)
-                    # An earlier attempt may still arrive, and the cluster would decide it anew.
+                    # Unless the refusal is final, an earlier attempt may still arrive and be applied.
+                    maybe_done &= document.get("final_for") != headers["idempotency-key"]
                     refusal.outcome_unknown = is_change and (maybe_done or refusal.outcome_unknown)
                     raise refusal from None
                 failures[addresses[node]] = problem
