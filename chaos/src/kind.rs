@@ -34,6 +34,10 @@ pub(crate) enum Kind {
     Delay,
     /// A part of everything between nodes is lost or comes twice.
     Loss,
+    /// A client's first attempt arrives after its retry was answered.
+    LateRequest,
+    /// An attempt that a follower forwards arrives after its retry was answered.
+    LateForward,
     /// One node's disk serves few writes.
     SlowDisk,
     /// One node's disk does not answer.
@@ -79,6 +83,8 @@ impl Kind {
         Kind::Flap,
         Kind::Delay,
         Kind::Loss,
+        Kind::LateRequest,
+        Kind::LateForward,
         Kind::SlowDisk,
         Kind::HungDisk,
         Kind::FullDisk,
@@ -111,6 +117,8 @@ impl Kind {
             Kind::Flap => "flap",
             Kind::Delay => "delay",
             Kind::Loss => "loss",
+            Kind::LateRequest => "late-request",
+            Kind::LateForward => "late-forward",
             Kind::SlowDisk => "slow-disk",
             Kind::HungDisk => "hung-disk",
             Kind::FullDisk => "full-disk",
@@ -144,6 +152,8 @@ impl Kind {
             Kind::Flap => "one node is cut off and joined again several times a second",
             Kind::Delay => "messages between nodes are slow and overtake each other",
             Kind::Loss => "packets between nodes are lost or come twice",
+            Kind::LateRequest => "a client's first attempt arrives after its retry was answered",
+            Kind::LateForward => "an attempt that a follower forwards arrives after its retry was answered",
             Kind::SlowDisk => "one disk serves few writes a second",
             Kind::HungDisk => "one disk does not answer",
             Kind::FullDisk => "one disk has no space left",
@@ -171,8 +181,10 @@ impl Kind {
             Kind::PowerCut | Kind::PowerCutAll | Kind::HungDisk | Kind::FullDisk => &[Need::Disks],
             Kind::SlowDisk => &[Need::Disks, Need::Throttle],
             Kind::FailingDisk => &[Need::OwnProcesses, Need::Strace],
-            Kind::Isolate | Kind::IsolateOneWay | Kind::Ring | Kind::Flap | Kind::Delay | Kind::Loss => &[Need::Network],
-            Kind::HandOver | Kind::Snapshot | Kind::RotateKey | Kind::SealEnvironment => &[],
+            Kind::Isolate | Kind::IsolateOneWay | Kind::Ring | Kind::Flap | Kind::Delay | Kind::Loss | Kind::LateForward => {
+                &[Need::Network]
+            }
+            Kind::HandOver | Kind::Snapshot | Kind::RotateKey | Kind::SealEnvironment | Kind::LateRequest => &[],
         }
     }
 

@@ -12,6 +12,7 @@ pub(crate) const BUILT_IN: &[(&str, &str)] = &[
     ("everything", include_str!("../plans/everything.toml")),
     ("power", include_str!("../plans/power.toml")),
     ("network", include_str!("../plans/network.toml")),
+    ("retries", include_str!("../plans/retries.toml")),
     ("disk", include_str!("../plans/disk.toml")),
     ("regions", include_str!("../plans/regions.toml")),
     ("staging", include_str!("../plans/staging.toml")),

@@ -185,7 +185,7 @@ async fn play(
     let workload = Workload::start(&client, &order.plan.workload, &keys, &recorder, order.seed);
     let watch = stage.clone().map(|stage| Watch::start(stage, recorder.clone()));
     tokio::time::sleep(WARM_UP).await;
-    let scene = Arc::new(scene(order, &client, &recorder, stage.as_ref(), &owed));
+    let scene = Arc::new(scene(order, &client, &keys, &recorder, stage.as_ref(), &owed));
     say(&format!("striking for {}", Span(order.lasts)));
     let strikes = strike(order, faults, &scene).await;
     say("healing");
@@ -265,11 +265,19 @@ async fn start_areas(
 }
 
 /// What faults have at hand.
-fn scene(order: &Order, client: &Client, recorder: &Recorder, stage: Option<&Arc<Stage>>, owed: &Arc<Owed>) -> Scene {
+fn scene(
+    order: &Order,
+    client: &Client,
+    keys: &Keys,
+    recorder: &Recorder,
+    stage: Option<&Arc<Stage>>,
+    owed: &Arc<Owed>,
+) -> Scene {
     Scene {
         stage: stage.cloned(),
         client: client.clone(),
         recorder: recorder.clone(),
+        secrets: keys.clone(),
         owed: owed.clone(),
         network: Default::default(),
         members: Members { next_id: order.plan.nodes + order.plan.standbys + 1, extra: Vec::new() }.into(),

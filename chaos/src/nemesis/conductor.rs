@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use tokio::{task::JoinSet, time::Instant};
 
-use super::{Blow, Kind, Scene, Strike, backup, certificates, clock, cluster, disk, network, process, regions};
+use super::{Blow, Kind, Scene, Strike, backup, certificates, clock, cluster, disk, late_attempts, network, process, regions};
 use crate::{plan::FaultPlan, trouble::Trouble};
 
 /// What a run has seen so far, for whoever watches.
@@ -155,6 +155,8 @@ async fn blow(scene: &Scene, kind: Kind, lasts: Duration, chance: &mut ChaCha8Rn
         Kind::Flap => network::flap(scene, lasts, chance).await,
         Kind::Delay => network::delay(scene, lasts, chance).await,
         Kind::Loss => network::loss(scene, lasts, chance).await,
+        Kind::LateRequest => late_attempts::of_client(scene, lasts, chance).await,
+        Kind::LateForward => late_attempts::of_follower(scene, lasts, chance).await,
         Kind::SlowDisk => disk::slow(scene, lasts, chance).await,
         Kind::HungDisk => disk::hung(scene, lasts, chance).await,
         Kind::FullDisk => disk::full(scene, lasts, chance).await,

@@ -7,6 +7,7 @@ mod cluster;
 mod conductor;
 mod disk;
 mod hooks;
+mod late_attempts;
 mod network;
 mod owed;
 mod process;

@@ -16,13 +16,13 @@ use crate::{
 const CLIENTS: Port = 0;
 const CUT: Link = Link { cut: true, delay: Duration::ZERO, jitter: Duration::ZERO, loss_percent: 0, double_percent: 0 };
 
-fn wire(scene: &Scene) -> Result<&Wire, Trouble> {
+pub(super) fn wire(scene: &Scene) -> Result<&Wire, Trouble> {
     let stage = scene.stage()?;
     stage.wire.get().ok_or_else(|| Trouble::unusable("this fault", "the nodes have no network of their own"))
 }
 
 /// The nodes' ports, in a random order; half of the time the leader's first.
-async fn ports(scene: &Scene, chance: &mut ChaCha8Rng) -> Result<Vec<Port>, Trouble> {
+pub(super) async fn ports(scene: &Scene, chance: &mut ChaCha8Rng) -> Result<Vec<Port>, Trouble> {
     let mut ports: Vec<Port> = scene.stage()?.nodes().into_iter().filter_map(|(id, _)| Port::try_from(id).ok()).collect();
     ports.shuffle(chance);
     if chance.random_bool(0.5)

@@ -16,6 +16,7 @@ use crate::{
     recorder::Recorder,
     stage::{Stage, node::Node},
     trouble::Trouble,
+    workload::Keys,
 };
 
 /// How long a question to the cluster may take while it is being broken.
@@ -48,6 +49,8 @@ pub(crate) struct Scene {
     pub(crate) stage: Option<Arc<Stage>>,
     pub(crate) client: Client,
     pub(crate) recorder: Recorder,
+    /// The secrets whose history is checked.
+    pub(crate) secrets: Keys,
     /// What is to be undone in a cluster that outlives the run; it knows the environment, too.
     pub(crate) owed: Arc<Owed>,
     /// One fault at a time changes the network, …

@@ -1,5 +1,6 @@
 //! Clients that read and write secrets, and say what they were told.
 
+pub(crate) mod change;
 pub(crate) mod outcome;
 mod pace;
 mod worker;

@@ -16,7 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use tonic::Code;
 use uuid::Uuid;
 
-use super::{Keys, outcome, pace::Pace};
+use super::{Keys, change, outcome, pace::Pace};
 use crate::recorder::Recorder;
 
 /// Secrets read by one call for many.
@@ -137,37 +137,21 @@ impl Worker {
     async fn put_to(&mut self, key: String, expect: Expect) {
         self.values += 1;
         let name = format!("c{}-{}", self.number, self.values);
-        let bytes = outcome::value(&name, self.chance.random_range(0..=self.value_bytes_max));
-        let kind = match expect {
-            Expect::Anything => None,
-            Expect::Absent => Some(v1::expectation::Kind::Absent(true)),
-            Expect::Version(version) => Some(v1::expectation::Kind::Version(version)),
-        };
-        let request = v1::PutRequest {
-            environment: self.keys.environment.clone(),
-            path: key.clone(),
-            value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(bytes.into())) }),
-            expect: kind.map(|kind| v1::Expectation { kind: Some(kind) }),
-            metadata: None,
-        };
-        let (asked, call) = (self.ask(), Call::Put { value: name, expect });
-        match self.client.with_request_id(asked.request).secrets().put(request).await {
-            Ok(answer) => self.tell(&asked, &key, call, Told::at(answer.index, Outcome::Written { version: answer.version })),
-            Err(error) => self.tell_failure(&asked, &key, call, &error),
-        }
+        let bytes = self.chance.random_range(0..=self.value_bytes_max);
+        self.change(&key, Call::Put { value: name, expect }, bytes).await;
     }
 
     async fn delete(&mut self, keys: &[String]) {
         let key = self.pick(keys);
-        let environment = self.keys.environment.clone();
-        let request = v1::VersionsRequest { environment, path: key.clone(), versions: Vec::new(), all: false };
+        self.change(&key, Call::Delete, 0).await;
+    }
+
+    async fn change(&mut self, key: &str, call: Call, value_bytes: usize) {
         let asked = self.ask();
-        match self.client.with_request_id(asked.request).secrets().delete(request).await {
-            Ok(answer) => {
-                let version = answer.versions.last().copied().unwrap_or(0);
-                self.tell(&asked, &key, Call::Delete, Told::at(answer.index, Outcome::Hidden { version }));
-            }
-            Err(error) => self.tell_failure(&asked, &key, Call::Delete, &error),
+        let client = self.client.with_request_id(asked.request);
+        match change::send(&client, (&self.keys.environment, key), &call, value_bytes).await {
+            Ok((record, outcome)) => self.tell(&asked, key, call, Told::at(record, outcome)),
+            Err(error) => self.tell_failure(&asked, key, call, &error),
         }
     }
 

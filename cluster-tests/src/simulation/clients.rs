@@ -54,6 +54,15 @@ struct Told {
     words: String,
 }
 
+/// A request whose outcome is not in the history yet.
+#[derive(Clone, Copy)]
+pub(super) struct Begun {
+    request: Uuid,
+    called_ns: u64,
+    /// Whether an attempt of it has no answer.
+    doubt: bool,
+}
+
 impl Callers {
     pub(super) fn new(doors: Doors, token: String, began: Instant) -> Callers {
         Callers { doors, token, shared: Arc::default(), began }
@@ -121,9 +130,29 @@ impl Callers {
 
     /// Asks, at one node after the other where there is no answer, so often at most, and keeps what it is told.
     pub(super) async fn ask(&self, client: u32, key: String, call: Call, first: u64, attempts: u64) -> Operation {
-        let (request, called_ns) = (Uuid::new_v4(), self.now_ns());
-        let mut node = first;
-        let mut doubt = false;
+        self.finish(Begun { doubt: false, ..self.begin_in_doubt() }, client, key, call, (first, attempts)).await
+    }
+
+    /// Begins a request whose first attempt is delayed.
+    pub(super) fn begin_in_doubt(&self) -> Begun {
+        Begun { request: Uuid::new_v4(), called_ns: self.now_ns(), doubt: true }
+    }
+
+    /// Delivers an attempt that its client no longer waits for. Returns whether the cluster decided it.
+    pub(super) async fn deliver(&self, node: u64, begun: Begun, key: &str, call: &Call) -> bool {
+        !matches!(self.attempt(node, begun.request, key, call).await.outcome, Outcome::Unknown | Outcome::NotDone)
+    }
+
+    /// As `ask`, for a request that has begun.
+    pub(super) async fn finish(
+        &self,
+        begun: Begun,
+        client: u32,
+        key: String,
+        call: Call,
+        (mut node, attempts): (u64, u64),
+    ) -> Operation {
+        let Begun { request, called_ns, mut doubt } = begun;
         let mut told = Told { outcome: Outcome::NotDone, record: None, words: String::new() };
         for attempt in 1..=attempts {
             told = self.attempt(node, request, &key, &call).await;

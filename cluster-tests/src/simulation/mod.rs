@@ -16,6 +16,7 @@ mod disk;
 mod ending;
 mod faults;
 mod guests;
+mod late_attempts;
 pub mod monotonic_clock;
 mod network;
 mod operators;
@@ -46,6 +47,8 @@ pub struct Order {
     pub without: Without,
     /// Whether the walk also rotates database passwords and makes temporary users.
     pub outside: bool,
+    /// Whether attempts are also held back until their retries are answered.
+    pub late_attempts: bool,
 }
 
 /// What a run came to.

@@ -101,6 +101,13 @@ impl Net {
         });
     }
 
+    /// Ends one cut. What it held is delivered.
+    pub(super) fn reconnect(&self, from: u64, to: u64) {
+        self.links.send_modify(|links| {
+            links.cut.remove(&(from, to));
+        });
+    }
+
     /// Every piece takes up to so long.
     pub(super) fn slow(&self, delay_ms_max: u64) {
         self.links.send_modify(|links| links.delay_ms_max = delay_ms_max);

@@ -36,7 +36,7 @@ pub(super) struct Walk {
     pub(super) trace: Trace,
     pub(super) began: Instant,
     /// What is asked meanwhile; each says what it has brought about, where that is counted.
-    calls: JoinSet<Option<&'static str>>,
+    pub(super) calls: JoinSet<Option<&'static str>>,
     /// How much of what callers were told is in the trace.
     traced: usize,
     values: u64,
@@ -56,6 +56,7 @@ pub(super) struct Walk {
 /// Lays a world out, walks, heals, and judges.
 pub(super) async fn run(order: Order, trace: Trace) -> Result<Outcome, String> {
     let level = if order.outside { outsiders::LEVEL } else { FIRST_LEVEL };
+    let level = if order.late_attempts { node_domain::operation::FINAL_ANSWERS_LEVEL } else { level };
     let mut walk = Walk::begin(order.nodes, level, order.without, trace).await?;
     let outsiders = if order.outside { Some(Outsiders::settle(&mut walk).await?) } else { None };
     let mut walked = 0;
@@ -63,6 +64,9 @@ pub(super) async fn run(order: Order, trace: Trace) -> Result<Outcome, String> {
         walk.step(step).await?;
         if let Some(outsiders) = &outsiders {
             outsiders.step(&mut walk).await;
+        }
+        if order.late_attempts {
+            walk.maybe_hold_back();
         }
         walked = step + 1;
         if !walk.findings.is_empty() {
@@ -300,8 +304,7 @@ impl Walk {
             57..=62 => Call::Look,
             _ => Call::Get,
         };
-        self.asked += 1;
-        let (callers, client, attempts) = (self.callers.clone(), self.asked, chance::of(ATTEMPTS));
+        let (callers, client, attempts) = (self.callers.clone(), self.next_client(), chance::of(ATTEMPTS));
         self.calls.spawn(async move {
             callers.ask(client, key, call, node, attempts).await;
             None
@@ -319,7 +322,12 @@ impl Walk {
         true
     }
 
-    fn put(&mut self, expect: Expect) -> Call {
+    pub(super) fn next_client(&mut self) -> u32 {
+        self.asked += 1;
+        self.asked
+    }
+
+    pub(super) fn put(&mut self, expect: Expect) -> Call {
         self.values += 1;
         Call::Put { value: format!("w{}", self.values), expect }
     }

@@ -68,6 +68,13 @@ fn a_bug_that_is_put_back_is_found() {
     assert!(found && said.contains("1 of 1 bugs were found"), "{said}");
 }
 
+/// The search also runs the seed without the bug, where it must pass.
+#[test]
+fn a_late_attempt_is_applied_only_if_its_refusal_is_forgotten() {
+    let (found, said) = simulate(&["--bugs", "--only", "refusal-forgotten", "--seeds", "3", "--steps", "200"]);
+    assert!(found && said.contains("1 of 1 bugs were found"), "{said}");
+}
+
 #[test]
 fn a_bug_behind_another_guard_is_found_where_it_is() {
     for bug in ["environment-not-bound", "half-snapshot-visible"] {

@@ -41,6 +41,7 @@ pub(crate) fn missed(wanted: &Wanted) -> bool {
 fn hunt(bug: &str, wanted: &Wanted) -> Option<(u64, String)> {
     let mut wanted = wanted.clone();
     wanted.probe = probes::of(bug).map(|_| bug.to_owned());
+    wanted.late_attempts |= bug == "refusal-forgotten";
     (0..wanted.seeds).find_map(|count| {
         let seed = wanted.from + count;
         let finding = process::of(seed, &wanted, Bug::Back(bug)).findings.into_iter().next()?;

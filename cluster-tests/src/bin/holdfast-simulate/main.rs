@@ -35,8 +35,8 @@ pub unsafe extern "C" fn clock_gettime(clock: i32, time: *mut libc::timespec) ->
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-const HELP: &str = "usage: holdfast-simulate [--seeds N] [--from SEED] [--steps N] [--nodes N] [--jobs N] [--outside]
-       holdfast-simulate --seed SEED [--steps N] [--nodes N] [--without KIND,…] [--outside] [--trace] [--twice] [--shrink]
+const HELP: &str = "usage: holdfast-simulate [--seeds N] [--from SEED] [--steps N] [--nodes N] [--jobs N] [--outside] [--late-attempts]
+       holdfast-simulate --seed SEED [--steps N] [--nodes N] [--without KIND,…] [--outside] [--late-attempts] [--trace] [--twice] [--shrink]
        holdfast-simulate --kept FILE
        holdfast-simulate --scenarios FILE|DIRECTORY [--seeds N] [--from SEED] [--trace]
        holdfast-simulate --bugs [--only BUG] [--seeds N] [--steps N]
@@ -66,6 +66,7 @@ struct Wanted {
     twice: bool,
     bugs: bool,
     outside: bool,
+    late_attempts: bool,
     without: Without,
     shrink: bool,
     kept: Option<String>,
@@ -116,6 +117,7 @@ fn read(mut arguments: impl Iterator<Item = String>) -> Result<Wanted, String> {
         twice: false,
         bugs: false,
         outside: false,
+        late_attempts: false,
         without: Without::default(),
         shrink: false,
         kept: None,
@@ -143,6 +145,7 @@ fn read(mut arguments: impl Iterator<Item = String>) -> Result<Wanted, String> {
             "--twice" => wanted.twice = true,
             "--bugs" => wanted.bugs = true,
             "--outside" => wanted.outside = true,
+            "--late-attempts" => wanted.late_attempts = true,
             "--shrink" => wanted.shrink = true,
             "--without" => wanted.without = without(&text()?)?,
             "--scenarios" => wanted.scenarios = Some(text()?),
@@ -209,7 +212,14 @@ fn one(seed: u64, wanted: &Wanted) -> bool {
             Err(why) => failed(&why),
         };
     }
-    let order = Order { seed, steps: wanted.steps, nodes: wanted.nodes, without: wanted.without, outside: wanted.outside };
+    let order = Order {
+        seed,
+        steps: wanted.steps,
+        nodes: wanted.nodes,
+        without: wanted.without,
+        outside: wanted.outside,
+        late_attempts: wanted.late_attempts,
+    };
     let trace = wanted.trace;
     watch_panics();
     // A thread of its own has no stream of chance but the seed's.

@@ -40,7 +40,8 @@ pub(crate) fn again(seed: u64, wanted: &Wanted) -> String {
     let without = without.to_string();
     let without = if without.is_empty() { without } else { format!(" --without {without}") };
     let outside = if *outside { " --outside" } else { "" };
-    format!("holdfast-simulate --seed {seed} --steps {steps} --nodes {nodes}{without}{outside}")
+    let late = if wanted.late_attempts { " --late-attempts" } else { "" };
+    format!("holdfast-simulate --seed {seed} --steps {steps} --nodes {nodes}{without}{outside}{late}")
 }
 
 /// Runs a seed.
@@ -66,7 +67,8 @@ fn run(seed: u64, wanted: &Wanted, bug: Bug<'_>) -> Result<String, String> {
     }
     command.arg("--without").arg(wanted.without.to_string());
     command.arg("--one").stdin(Stdio::null()).stdout(said.try_clone().map_err(failed)?);
-    for (flag, is_wanted) in [("--trace", wanted.trace), ("--outside", wanted.outside)] {
+    for (flag, is_wanted) in [("--trace", wanted.trace), ("--outside", wanted.outside), ("--late-attempts", wanted.late_attempts)]
+    {
         if is_wanted {
             command.arg(flag);
         }
