@@ -37,6 +37,7 @@ pub const MISSING_POLICY: &str = "missing-policy";
 pub const REPEATED_SHARE: &str = "repeated-share";
 /// Clients that reach this node by a balancer's address make another connection when an answer says this.
 const ELSEWHERE: &str = "holdfast-elsewhere";
+const REPLAYED: &str = "an earlier attempt was refused, and that is final: use a new request id or Idempotency-Key";
 
 impl From<Refused> for Status {
     fn from(refused: Refused) -> Status {
@@ -47,8 +48,10 @@ impl From<Refused> for Status {
             Refused::Final { rejection, request, is_replay } => {
                 say_why(metadata, rejection);
                 metadata.insert(proto::FINAL_METADATA, request.to_string().parse().expect("a UUID is ASCII"));
-                if *is_replay {
-                    say(metadata, HINT, "an earlier attempt was refused, and that is final: use a new request id to try again");
+                let hint =
+                    told::hint(rejection).map_or(REPLAYED.to_owned(), |hint| format!("{REPLAYED}. If it fails again, {hint}"));
+                if let Some(hint) = hint.parse().ok().filter(|_| *is_replay) {
+                    metadata.insert(HINT, hint);
                 }
             }
             Refused::Lost(Lost::Unknown(_)) => say(metadata, OUTCOME, "unknown"),

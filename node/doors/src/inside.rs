@@ -168,10 +168,11 @@ impl Asker {
     }
 
     /// The same caller, whose messages depend on this node's state. `request` is what the client sent, which all its attempts share.
-    pub(crate) fn answering(mut self, request: &[&[u8]]) -> Asker {
-        if let (Some(services), Some(id)) = (&self.inside.door, &self.request_id) {
-            let whole = zeroize::Zeroizing::new([&[id.as_bytes()][..], request].concat().join(&0));
-            self.attempt.request = Some(services.sealing.fingerprint(&whole));
+    pub(crate) fn identified_by(mut self, request: &[&[u8]]) -> Asker {
+        // It may contain a password. The token's text is stored nowhere, so a hash that includes it reveals nothing.
+        if let (Some(services), Some(id), Some(token)) = (&self.inside.door, &self.request_id, &self.token) {
+            let whole = zeroize::Zeroizing::new([&[id.as_bytes(), token.as_bytes()][..], request].concat().join(&0));
+            self.attempt.request_hash = Some(services.sealing.fingerprint(&whole));
         }
         self
     }

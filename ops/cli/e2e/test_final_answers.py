@@ -49,6 +49,31 @@ class OneNode(Requests):
                 self.assert_final(send, 412, self.request("PUT", self.secret(name), {"value": "new"}))
                 self.assertEqual(self.sh(f"holdfast get $APP/{name} -o raw"), "new")
 
+    def test_the_order_of_fields_does_not_make_another_request(self):
+        for name, condition in [("one", '"1"'), ("any", "*")]:
+            for fields in ("abcd", "dcba"):
+                body = {"value": dict.fromkeys(fields, "1"), "metadata": {"custom": dict.fromkeys(fields, "1")}}
+                status, answer = self.request("PUT", self.secret(name), body, if_match=condition, idempotency_key=self.app)()
+                self.assertEqual(status, 412, answer)
+                self.put(name, {"a": "new"})
+
+    def test_a_denied_action_is_not_carried_out_later(self):
+        token = {"authorization": f"Bearer {self.token('development:a:read')}"}
+        actions = {"/snapshots/prune": {"keep": 1}, "/policy-upgrade": {"policies": [self.app]}, "/keys/rekey": {}}
+        for target, body in actions.items():
+            self.token("development:a:read")
+            self.assert_final(self.request("POST", target, body, **token), 403, lambda: self.token("*:*:cluster,policies,keys"))
+
+    def test_an_update_of_a_missing_object_is_neither_applied_later_nor_falsely_called_final(self):
+        body = {"key": {"name": self.app}, "updates": [{"field": "description", "values": ["late"]}]}
+        refused, applied = (self.request("PATCH", "/objects/role", body) for _ in range(2))
+        self.assertEqual(refused()[0], 404)
+        self.token("development:a:read")
+        self.sh("holdfast role put $APP --policy $APP")
+        self.assertEqual((refused()[0], applied()[0]), (404, 200))
+        self.sh("holdfast role delete $APP --yes")
+        self.assertNotIn("final_for", applied()[1])
+
     def test_a_denial_is_final_for_its_token_only(self):
         def put(token):
             return self.request("PUT", self.secret(), {"value": "x"}, authorization=f"Bearer {token}", idempotency_key=key)

@@ -24,7 +24,7 @@ served! {
 
 impl NamesService {
     async fn put(&self, call: Call<v1::PutSnapshotNameRequest>) -> Reply<v1::SnapshotName> {
-        let (caller, message) = self.0.receive(call, Operation::SnapshotName);
+        let (caller, message) = self.0.receive_change(call, Operation::SnapshotName);
         self.0
             .submit(&caller, &message, Ok(audit_streams(AuditStreamsCommand::NameSnapshot { name: message.name.clone() })))
             .await?;
@@ -62,7 +62,7 @@ impl NamesService {
     }
 
     async fn delete(&self, call: Call<v1::DeleteSnapshotNameRequest>) -> Reply<v1::DeleteSnapshotNameResponse> {
-        let (caller, message) = self.0.receive(call, Operation::SnapshotUnname);
+        let (caller, message) = self.0.receive_change(call, Operation::SnapshotUnname);
         let command = audit_streams(AuditStreamsCommand::UnnameSnapshot { name: message.name.clone() });
         let index = self.0.submit(&caller, &message, Ok(command)).await?.index;
         self.0.check_live()?;

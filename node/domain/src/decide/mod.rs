@@ -185,8 +185,8 @@ pub(crate) fn decide_as(
     if let Some(receipt) = state.receipts.find(&context.request) {
         return desk.answer_again(receipt, &command);
     }
-    match desk.final_answer(&command) {
-        Some(first) => desk.answer_finally(first, command),
+    match desk.final_answer() {
+        Some(first) => desk.replay_final(first, command),
         None => decide_new(&desk, command),
     }
 }

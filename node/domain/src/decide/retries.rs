@@ -16,21 +16,21 @@ use crate::rejection::Rejection;
 use crate::state::{FinalAnswer, Receipt, State};
 use serde::{Deserialize, Serialize};
 
-/// From this feature level on the token is part of what was asked.
+/// From this feature level on, a receipt's fingerprint includes the token.
 const TOKEN_COUNTED: u32 = 2;
 
 /// How a command relates to the client's request, if the node does more than pass that on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
     /// Keyed hash of the client's request and its id, if attempts of it can lead to different messages. 0: no answer is final.
-    pub request: Option<u64>,
+    pub request_hash: Option<u64>,
     /// After a conflict, the node submits another command instead of answering.
     pub retries_conflict: bool,
 }
 
 impl Attempt {
     /// For a command that is never applied, such as a dry run.
-    pub const UNTRACKED: Attempt = Attempt { request: Some(0), retries_conflict: false };
+    pub const UNTRACKED: Attempt = Attempt { request_hash: Some(0), retries_conflict: false };
 
     /// Whether the node submits another command after this refusal.
     #[must_use]
@@ -70,8 +70,8 @@ fn short_hash(parts: &[&[u8]]) -> u64 {
 }
 
 impl Context {
-    /// What is kept of the request's content. Another token of the same name is another caller: it is not told whether it has guessed what
-    /// was put. The leader's state says whether the token counts: nodes that take a request may be at different levels for a moment.
+    /// The fingerprint in a receipt. It includes the token, so that another token of the same principal cannot test a guess of the value.
+    /// The leader adds that, because the nodes that receive a request may be at different levels for a moment.
     fn kept_fingerprint(&self, state: &State) -> u64 {
         match self.credential {
             Some(credential) if self.fingerprint != 0 && state.members.level() >= TOKEN_COUNTED => {
@@ -84,7 +84,7 @@ impl Context {
     /// The key of this request's final answer. Reads have none.
     fn answer_key(&self) -> Option<u64> {
         let credential = self.credential?;
-        match (self.attempt.request, self.fingerprint) {
+        match (self.attempt.request_hash, self.fingerprint) {
             (Some(0), _) | (None, 0) => None,
             (Some(request), _) => Some(short_hash(&[&request.to_be_bytes(), &credential])),
             (None, message) => Some(short_hash(&[&self.request, &message.to_be_bytes(), &credential])),
@@ -100,7 +100,7 @@ impl Context {
         let is_remembered = || match events.first() {
             // A refused read can be the answer to a change that it is part of.
             Some(Event::Refused { operation, rejection, .. }) => {
-                (operation.may_change_state() || self.attempt.request.is_some())
+                (operation.may_change_state() || self.attempt.request_hash.is_some())
                     && is_final(rejection)
                     && !self.attempt.is_retried_after(rejection)
             }
@@ -141,10 +141,9 @@ impl Desk<'_> {
             Command::Guard(command) => command.changed_promotion().map_or(Ok(()), |id| self.promotion(id).map(drop)),
             Command::Rotation(command) => self.check_still_seen(command),
             Command::Area(command) => areas::permit_again(self, command),
-            // The node that was asked shows him this promotion no more.
+            // The caller may no longer see this promotion.
             Command::Malformed { operation: Operation::PromotionApply, rejection, .. } => Err(rejection.clone()),
-            // The node that was asked checked the rights before it did work for the command, and denied it. Or it checked nothing, because
-            // the caller asks too much.
+            // The receiving node denied the permission, or did not check it because of a rate limit.
             Command::Malformed {
                 rejection: refused @ (Rejection::Denied { .. } | Rejection::Violation { .. } | Rejection::Throttled { .. }),
                 ..
@@ -154,8 +153,7 @@ impl Desk<'_> {
     }
 
     pub(super) fn answer_again(&self, receipt: &Receipt, command: &Command) -> Decided {
-        // Questions have no fingerprint: the answer to something else is no answer to one.
-        // What was done before the token counted is known by its content alone.
+        // A read has no fingerprint, and never matches. Receipts of the first feature level do not include the token.
         let asked = self.context.fingerprint;
         let same = asked != 0
             && [asked, self.context.kept_fingerprint(self.state)].contains(&receipt.fingerprint)
@@ -167,7 +165,7 @@ impl Desk<'_> {
     }
 
     /// Answers a request that changed nothing at first. A success is decided again, because its answer is not stored, but is never applied.
-    pub(super) fn answer_finally(&self, first: &FinalAnswer, command: Command) -> Decided {
+    pub(super) fn replay_final(&self, first: &FinalAnswer, command: Command) -> Decided {
         if let Some(refusal) = &first.refusal {
             return Err(refusal.clone());
         }
@@ -175,9 +173,10 @@ impl Desk<'_> {
         if leaves_receipt(&events) { self.replay(first.index, &[], &command) } else { Ok((events, answer)) }
     }
 
-    pub(super) fn final_answer(&self, command: &Command) -> Option<&FinalAnswer> {
-        let found = self.state.final_answers.find(self.context.answer_key()?, self.context.stamp);
-        found.filter(|_| describe_briefly(command).0.may_change_state())
+    /// A read has no fingerprint. It is decided again, even if it is part of a change.
+    pub(super) fn final_answer(&self) -> Option<&FinalAnswer> {
+        let key = self.context.answer_key().filter(|_| self.context.fingerprint != 0)?;
+        self.state.final_answers.find(key, self.context.stamp)
     }
 
     fn replay(&self, first: Revision, versions: &[(u64, Option<Stamp>)], command: &Command) -> Decided {

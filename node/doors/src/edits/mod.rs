@@ -65,12 +65,16 @@ impl Edits for EditsService {
 
     async fn update(&self, request: Request<v1::UpdateObjectRequest>) -> Result<Response<v1::EditReport>, Status> {
         let (asker, request) = self.receive(request)?;
-        let asker = asker.answering(&[&request.encode_to_vec()]);
+        let asker = asker.identified_by(&[&request.encode_to_vec()]);
         let (object, read, write) = updatable(&request.kind)?;
         let (schema, mut key) = (Schema::of(object.kind), ObjectKey(request.key));
         // The read checks the permission before anything is said about the object, and brings this node up to date.
         let reader = asker.clone().with_request_id(uuid::Uuid::new_v4());
-        let (found, _) = read.ask(reader, schema.request(&read.method, &key)).await?;
+        let (found, _) = read.ask(reader, schema.request(&read.method, &key)).await.map_err(|mut status| {
+            // The read has another id, so it cannot tell whether an earlier attempt was applied.
+            status.metadata_mut().remove(proto::FINAL_METADATA);
+            status
+        })?;
         // An entity is also found by the names of its logins.
         if let Some(name) = found.get_field_by_name("name").as_deref().and_then(prost_reflect::Value::as_str) {
             key.0.insert("name".to_owned(), name.to_owned());

@@ -159,8 +159,8 @@ impl KeysService {
     }
 
     async fn rekey(&self, call: Call<v1::RekeyRequest>) -> Reply<v1::RekeyResponse> {
-        // No fingerprint of it is kept: shares and passphrases are in it.
-        let (caller, message) = self.door.receive(call, Operation::SealRekey);
+        // It contains shares and passphrases.
+        let (caller, message) = self.door.receive_secretive(call, Operation::SealRekey, prost::Message::clear);
         self.rotation.check_leading()?;
         let current = self.rotation.holdings.custody.file();
         if current.kms().is_some() || (current.has_kms() && message.current.is_empty()) {
@@ -174,7 +174,7 @@ impl KeysService {
     }
 
     async fn confirm_rekey(&self, call: Call<v1::ConfirmRekeyRequest>) -> Reply<v1::ConfirmRekeyResponse> {
-        let (caller, message) = self.door.receive(call, Operation::SealRekey);
+        let (caller, message) = self.door.receive_secretive(call, Operation::SealRekey, prost::Message::clear);
         self.rotation.check_leading()?;
         self.permit(&caller, &message, "seal").await?;
         let (generation, index) = self.rotation.confirm(message).await?;

@@ -52,7 +52,7 @@ impl PoliciesService {
         &self,
         call: Call<v1::ConfirmPolicyUpgradeRequest>,
     ) -> Reply<v1::ConfirmPolicyUpgradeResponse> {
-        let (caller, message) = self.0.receive(call, Operation::PolicyEnforce);
+        let (caller, message) = self.0.receive_change(call, Operation::PolicyEnforce);
         let names = async {
             self.0.check_may(&caller, Capability::Policies, (None, "")).await?;
             if message.policies.is_empty() {

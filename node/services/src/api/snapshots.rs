@@ -51,7 +51,7 @@ served! {
 
 impl SnapshotsService {
     async fn save(&self, call: Call<v1::SaveSnapshotRequest>) -> Reply<ReceiverStream<Reply<v1::SnapshotPart>>> {
-        let (caller, message) = self.door.receive(call, Operation::SnapshotSave);
+        let (caller, message) = self.door.receive_change(call, Operation::SnapshotSave);
         self.permit(&caller, &message, TO_CALLER).await?;
         self.door.check_live()?;
         let after = message.after.map(after).transpose()?;
@@ -72,7 +72,7 @@ impl SnapshotsService {
     }
 
     async fn restore(&self, call: Call<v1::RestoreInPlaceRequest>) -> Reply<ReceiverStream<Reply<v1::RestoreInPlaceEvent>>> {
-        let (caller, message) = self.door.receive(call, Operation::SnapshotRestore);
+        let (caller, message) = self.door.receive_change(call, Operation::SnapshotRestore);
         let wish = restoring::permitted(&self.door, &caller, &message).await?;
         let (sender, receiver) = mpsc::channel(restoring::QUEUE_MAX);
         let (saving, door) = (self.saving.clone(), self.door.clone());
@@ -91,7 +91,7 @@ impl SnapshotsService {
     }
 
     async fn save_to_store(&self, call: Call<v1::SaveToStoreRequest>) -> Reply<v1::SaveToStoreResponse> {
-        let (caller, message) = self.door.receive(call, Operation::SnapshotSave);
+        let (caller, message) = self.door.receive_change(call, Operation::SnapshotSave);
         self.permit(&caller, &message, self.saving.place().unwrap_or_default()).await?;
         let saving = self.saving.clone();
         // Begun is finished, even when the caller goes away.
@@ -143,7 +143,7 @@ impl SnapshotsService {
     }
 
     async fn prune(&self, call: Call<v1::PruneSnapshotsRequest>) -> Reply<v1::PruneSnapshotsResponse> {
-        let (caller, message) = self.door.receive(call, Operation::SnapshotPrune);
+        let (caller, message) = self.door.receive_change(call, Operation::SnapshotPrune);
         self.permit(&caller, &message, self.saving.place().unwrap_or_default()).await?;
         let times = self.door.authn.clock.times(&self.door.view().state);
         // Without an age, only the number of snapshots decides.

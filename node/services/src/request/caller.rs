@@ -67,8 +67,8 @@ pub struct Caller {
     /// Set when the effect of its command is wanted.
     pub(crate) edit: Option<Arc<super::Edit>>,
     pub(crate) attempt: Attempt,
-    /// The newest record that this node had applied when the call arrived.
-    pub(crate) revision_at_arrival: u64,
+    /// The newest record that this node had applied when the call arrived. `None` for a further step under an id of the node's own.
+    pub(crate) revision_at_arrival: Option<u64>,
     pub(crate) warnings: Warnings,
 }
 
@@ -81,7 +81,7 @@ impl Caller {
         caller.ask.fingerprint = uuid::Uuid::new_v4().as_u64_pair().0 | 1;
         caller.deadline = Instant::now() + DEADLINE_DEFAULT;
         caller.shown.is_known = false;
-        (caller.edit, caller.attempt) = (None, Attempt::default());
+        (caller.edit, caller.attempt, caller.revision_at_arrival) = (None, Attempt::default(), None);
         caller
     }
 
@@ -220,7 +220,7 @@ mod tests {
             vault: None,
             edit: None,
             attempt: Attempt::default(),
-            revision_at_arrival: 0,
+            revision_at_arrival: None,
             warnings: Warnings::default(),
         }
     }

@@ -194,7 +194,7 @@ impl ServiceContext {
             throttled: None,
             is_early: !view.state.is_founded(),
             attempt: Attempt::default(),
-            revision_at_arrival: view.state.revision().0,
+            revision_at_arrival: Some(view.state.revision().0),
             vault: None,
             edit: None,
             warnings: Warnings::default(),
@@ -355,7 +355,7 @@ impl ServiceContext {
         operation: Operation,
         command: Command,
     ) -> Result<Result<Done, Rejection>, Refused> {
-        let (began, command) = (Instant::now(), caller.attempting(&self.view().state, command));
+        let (began, command) = (Instant::now(), caller.with_attempt(&self.view().state, command));
         let submitted = match self.submit_for(caller, command).await {
             Ok(submitted) => submitted,
             Err(rejection) => return Ok(Err(rejection)),
@@ -374,7 +374,7 @@ impl ServiceContext {
         if caller.is_early && matches!(decided.answer, Err(Rejection::NotAuthenticated)) {
             return Err(Refused::unavailable(NOT_JOINED));
         }
-        if decided.follows_lost_copy && decided.answer.as_ref().is_err_and(|why| caller.is_left_open_by(&view.state, why)) {
+        if decided.follows_lost_copy && decided.answer.as_ref().is_err_and(|why| caller.has_unknown_outcome(&view.state, why)) {
             return Err(Lost::Unknown("the leader did not answer the first attempt, and refused the second".into()).into());
         }
         if decided.answer.is_ok() && caller.operation.creates_key() {
@@ -416,7 +416,7 @@ impl ServiceContext {
     pub fn catch_up(&self, caller: &Caller) -> impl Future<Output = Arc<View>> + Send {
         async move {
             let mut caller = caller.clone().doing(Operation::CatchUp);
-            caller.ask.request = uuid::Uuid::new_v4().into_bytes();
+            (caller.ask.request, caller.attempt) = (uuid::Uuid::new_v4().into_bytes(), Attempt::default());
             match self.submit_for(&caller, Command::CatchUp).await {
                 Ok(Ok((_, view))) => view,
                 _ => self.view(),

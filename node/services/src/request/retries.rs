@@ -20,7 +20,7 @@ impl Caller {
     }
 
     /// Adds what the leader must know about this attempt, if all members can decode it.
-    pub(super) fn attempting(&self, state: &State, command: Command) -> Command {
+    pub(super) fn with_attempt(&self, state: &State, command: Command) -> Command {
         let attempt = if planted::is_back("refusal-forgotten") { Attempt::UNTRACKED } else { self.attempt };
         if attempt == Attempt::default() || self.ask.credential.is_none() || state.members().level() < FINAL_ANSWERS_LEVEL {
             return command;
@@ -29,7 +29,7 @@ impl Caller {
     }
 
     /// Whether a copy of the command, which was lost on its way to the leader, may have been applied or may still be.
-    pub(super) fn is_left_open_by(&self, state: &State, rejection: &Rejection) -> bool {
+    pub(super) fn has_unknown_outcome(&self, state: &State, rejection: &Rejection) -> bool {
         // The lost copy is just as outdated, and the node builds another command.
         let is_outdated = matches!(rejection, Rejection::RulesMoved { .. }) || self.attempt.is_retried_after(rejection);
         let is_change = self.ask.fingerprint != 0 && self.ask.credential.is_some() && self.operation.may_change_state();
@@ -51,14 +51,15 @@ impl ServiceContext {
         let options = caller.edit.as_ref().map(|edit| prost::Message::encode_to_vec(&edit.options)).unwrap_or_default();
         let call: [&[u8]; 3] = [&caller.ask.request, caller.operation.word().as_bytes(), &options];
         let whole = zeroize::Zeroizing::new([&call[..], content].concat().join(&0));
-        caller.attempt.request.get_or_insert_with(|| self.sealing.fingerprint(&whole));
+        caller.attempt.request_hash.get_or_insert_with(|| self.sealing.fingerprint(&whole));
     }
 
     /// A refusal as its caller gets it: it says if it is final.
     pub fn refusal(&self, caller: &Caller, rejection: Rejection) -> Refused {
-        let Some(record) = caller.final_record(&self.view().state, &rejection) else { return rejection.into() };
+        let record = caller.final_record(&self.view().state, &rejection);
+        let Some((record, arrival)) = record.zip(caller.revision_at_arrival) else { return rejection.into() };
         let request = uuid::Uuid::from_bytes(caller.ask.request);
-        Refused::Final { rejection: Box::new(rejection), request, is_replay: record <= caller.revision_at_arrival }
+        Refused::Final { rejection: Box::new(rejection), request, is_replay: record <= arrival }
     }
 
     /// As `submit`, for a command with values that were checked against rules. It is built again if the rules have changed.

@@ -120,7 +120,7 @@ fn a_conflict_that_the_node_retries_is_not_final_but_no_retry_overrides_a_final_
 
 #[test]
 fn a_refused_read_is_final_for_the_change_that_it_is_part_of() {
-    let part = |request| attempt(Attempt { request: Some(5), ..Attempt::default() }, request);
+    let part = |request| attempt(Attempt { request_hash: Some(5), ..Attempt::default() }, request);
     let world = given([current()]).when_under((1, 0), "root", part(read("a"))).and(added("a", 1));
     let read_again = world.when_under((2, 0), "root", part(read("a"))).then_reads(["a v1"]);
     read_again.when_under((3, 9), "root", part(put("a"))).then_refuses(MISSING);

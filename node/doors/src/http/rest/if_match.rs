@@ -7,7 +7,6 @@ use super::edit::{self, Reported};
 use super::warnings::subject;
 use crate::http::body::Refused;
 use crate::inside::Asker;
-use axum::http::{header::IF_MATCH, request::Parts};
 use node_core::status::REASON;
 use node_services::request::TRIES;
 use prost_reflect::{DynamicMessage, Value};
@@ -15,12 +14,6 @@ use tonic::Status;
 
 /// A version that no secret has. A change that expects it is refused, after the permission check and with a record.
 const NO_VERSION: u64 = u64::MAX;
-
-/// Identifies a request with `If-Match` by what the client sent, because two of its attempts may expect different versions.
-pub(super) fn identify(asker: Asker, request: &Parts, body: &str) -> Asker {
-    let (Some(condition), Some(target)) = (request.headers.get(IF_MATCH), request.uri.path_and_query()) else { return asker };
-    asker.answering(&[request.method.as_str().as_bytes(), target.as_str().as_bytes(), condition.as_bytes(), body.as_bytes()])
-}
 
 /// The versions that a change may replace.
 #[derive(Debug, PartialEq, Eq)]
@@ -71,6 +64,9 @@ impl IfMatch {
         let environment =
             message.get_field_by_name("environment").and_then(|name| name.as_str().map(str::to_owned)).unwrap_or_default();
         let path = subject(message.get_field_by_name("policy").as_deref().and_then(Value::as_message).unwrap_or(&message));
+        // Two attempts may expect different versions, and still be one request.
+        let condition = format!("{} {self:?} {options:?}", call.method.full_name());
+        let asker = asker.identified_by(&[condition.as_bytes(), &canonical(&message)]);
         let current = || match call.method.parent_service().name() {
             "Policies" => asker.policy_version(&path),
             "Roles" => asker.role_version(&path),
@@ -104,4 +100,13 @@ impl IfMatch {
             IfMatch::OneOf(versions) => versions.contains(&version),
         }
     }
+}
+
+/// The same bytes for equal messages, whatever the order of their maps.
+fn canonical(message: &DynamicMessage) -> Vec<u8> {
+    let mut text = Vec::new();
+    super::writing::message(message, &mut text);
+    let Ok(mut document) = serde_json::from_slice::<serde_json::Value>(&text) else { return text };
+    document.sort_all_objects();
+    document.to_string().into_bytes()
 }

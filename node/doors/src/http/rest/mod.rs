@@ -106,10 +106,8 @@ async fn answer(
         if !body::read(body).await?.is_empty() {
             return Err(Refused::invalid("this request takes no body: pass its parameters in the query string"));
         }
-        asker = if_match::identify(asker, &parts, "");
     } else {
         let text = document(&parts.headers, body).await?;
-        asker = if_match::identify(asker, &parts, &text);
         let most = body_limits(operation);
         message = if let Err(excess) = most.check(text.as_bytes()) {
             // The service gets the names in the address, for the record.
