@@ -8,7 +8,7 @@ import pytest
 from fedzk.config.secrets_manager import get_secrets_manager
 
 import holdfast
-from holdfast.local import LocalServer
+from holdfast.local import LocalServer, _main
 from servers import eventually
 
 
@@ -104,3 +104,20 @@ def test_a_master_key_replaces_the_key_file_and_is_needed_from_then_on(server, m
     monkeypatch.setenv("FEDZK_ENCRYPTION_MASTER_KEY", "the master key")
     assert read() == "value"
     assert "the master key" not in str(server_environments)
+
+
+def test_a_server_of_an_earlier_release_is_sealed_only_by_the_command(
+    server: LocalServer, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    with holdfast.Client() as client:
+        client.put("key", "value")
+    (server.directory / "kit/sealable").unlink(missing_ok=True)
+    key_file = server.directory / "kit/node1/seal.key"
+    monkeypatch.setattr("sys.argv", ["holdfast.local", "seal"])
+    assert _main() == 1
+    monkeypatch.setenv("FEDZK_ENCRYPTION_MASTER_KEY", "the master key")
+    assert read() == read() == "value" and key_file.exists()
+    assert caplog.text.count("python -m holdfast.local seal") == 1 and "the master key" not in caplog.text
+    assert _main() == 0 and not key_file.exists()
+    server.stop()
+    assert read() == "value"

@@ -1,10 +1,11 @@
 """A private one-node `holdfastd`, which clients use when no cluster is configured.
 
-`python -m holdfast.local start|status|stop` controls it from a shell.
+`python -m holdfast.local start|status|stop|seal` controls it from a shell.
 """
 
 import contextlib
 import fcntl
+import functools
 import http.client
 import json
 import logging
@@ -37,6 +38,8 @@ _SETTINGS = (
     f"backup.keep_ms={90 * 86400 * 1000}",
     "backup.drill_every_ms=0",
 )
+# A file in kits that were created after 0.4.0. Programs that share an older server may rely on 0.3.0 ignoring the master key.
+_SEALABLE = "sealable"
 # These say where the machine's AWS role is found. None of them is a credential.
 _ROLE_VARIABLES = (
     "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
@@ -56,6 +59,7 @@ class LocalServer:
 
     It listens on loopback, and keeps running after the process that started it. Any number of processes can share it.
     For the default directory, FEDZK_ENCRYPTION_MASTER_KEY replaces the key file as the server's seal.
+    A server that 0.4.0 or earlier created keeps its key file until `seal` is called.
     """
 
     def __init__(self, directory: str | os.PathLike[str] | None = None) -> None:
@@ -67,16 +71,17 @@ class LocalServer:
     def start(self) -> "LocalServer":
         """Creates and starts the server if necessary, and waits until it answers."""
         with self._exclusive():
-            if not self._kit.exists():
-                self._create()
-            if time.time() - (self._kit / "node1/tls/client.pem").stat().st_mtime > _RENEW_AFTER_SECONDS:
-                self._stop()
-                _run("kit", "--out", str(self._kit), "--renew")
-            if self.pid is None:
-                self._launch()
-            is_default = self.directory == (state_directory() / "local").absolute()
-            self._open(variable(MASTER_KEY) if is_default else None)
+            self._ensure_running()
+            self._open(self._master_key(), may_seal=(self._kit / _SEALABLE).exists())
         return self
+
+    def seal(self) -> None:
+        """Replaces the key file with FEDZK_ENCRYPTION_MASTER_KEY. All programs that share the server then need that key."""
+        if not (master_key := self._master_key()):
+            raise misconfigured(f"cannot seal {self.directory}: set {MASTER_KEY}, which applies only to the default directory")
+        with self._exclusive():
+            self._ensure_running()
+            self._open(master_key, may_seal=True)
 
     def stop(self) -> None:
         """Stops the server if it runs. Its data stays."""
@@ -111,12 +116,25 @@ class LocalServer:
         except OSError as error:
             raise misconfigured(f"cannot use the local server in {self.directory}: {error}") from None
 
+    def _master_key(self) -> str | None:
+        return variable(MASTER_KEY) if self.directory == (state_directory() / "local").absolute() else None
+
+    def _ensure_running(self) -> None:
+        if not self._kit.exists():
+            self._create()
+        if time.time() - (self._kit / "node1/tls/client.pem").stat().st_mtime > _RENEW_AFTER_SECONDS:
+            self._stop()
+            _run("kit", "--out", str(self._kit), "--renew")
+        if self.pid is None:
+            self._launch()
+
     def _create(self) -> None:
         # The kit gets its name only when it is complete.
         draft = self.directory / "kit.new"
         shutil.rmtree(draft, ignore_errors=True)
         client, peer = _free_ports(0)
         _run("kit", "--out", str(draft), "--node", f"id=1,zone=local,client=127.0.0.1:{client},peer=127.0.0.1:{peer}")
+        (draft / _SEALABLE).touch()
         draft.rename(self._kit)
 
     def _launch(self) -> None:
@@ -147,8 +165,8 @@ class LocalServer:
                 check=True,
             )
 
-    def _open(self, master_key: str | None) -> None:
-        """Waits until the server is ready. It is unsealed with the master key, or gets that as its new seal."""
+    def _open(self, master_key: str | None, *, may_seal: bool) -> None:
+        """Waits until the server is ready. It is unsealed with the master key, or may get that as its new seal."""
         key_file, verifier = self._kit / "node1/seal.key", Verifier(self.directory / "master-key.check")
         seal = json.loads(self._wait_for("/api/v1/seal"))
         has_passphrase = seal["kind"] == "passphrase"
@@ -160,14 +178,19 @@ class LocalServer:
         elif has_passphrase and master_key and not verifier.accepts(master_key):
             raise misconfigured(f"{MASTER_KEY} is not the key that seals {self.directory}")
         self._wait_for("/readyz")
-        if master_key and not has_passphrase:
+        if master_key and may_seal and not has_passphrase:
             failure = f"cannot seal {self.directory} with {MASTER_KEY}"
             staged = self._post("/keys/rekey", {"current": [key_file.read_text()], "passphrase": master_key}, failure)
             verifier.save(master_key)
             self._post("/keys/rekey/confirm", {"id": staged["id"], "without_proof": True}, failure)
-            _log.warning("the secrets in %s are now sealed with %s, and cannot be read without it", self.directory, MASTER_KEY)
-        if master_key or has_passphrase:
+            _log.warning(
+                "the secrets in %s are now sealed with %s; every program that uses them needs it", self.directory, MASTER_KEY
+            )
+            has_passphrase = True
+        if has_passphrase:
             key_file.unlink(missing_ok=True)
+        elif master_key:
+            _warn_once_of_unused_key(self.directory)
 
     def _post(self, path: str, body: Json, failure: str) -> Json:
         try:
@@ -226,6 +249,16 @@ def find_server() -> str:
     )
 
 
+@functools.cache
+def _warn_once_of_unused_key(directory: Path) -> None:
+    _log.warning(
+        "%s does not protect %s, which has a key file that other programs may need. "
+        "Give all of them the variable, then run `python -m holdfast.local seal`",
+        MASTER_KEY,
+        directory,
+    )
+
+
 def _run(*arguments: str) -> None:
     result = subprocess.run([find_server(), *arguments], capture_output=True, text=True, env=_environment())
     if result.returncode:
@@ -257,11 +290,13 @@ def _main() -> int:
     import argparse
 
     parser = argparse.ArgumentParser(prog="python -m holdfast.local", description="Control the local Holdfast server.")
-    parser.add_argument("action", choices=("start", "status", "stop"))
+    parser.add_argument("action", choices=("start", "status", "stop", "seal"))
     action, server = parser.parse_args().action, LocalServer()
     try:
         if action == "start":
             server.start()
+        elif action == "seal":
+            server.seal()
         elif action == "stop" and server.pid:
             server.stop()
     except SecretsManagementError as error:
