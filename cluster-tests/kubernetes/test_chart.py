@@ -145,7 +145,9 @@ class Chart(unittest.TestCase):
         rules = self.templates["StatefulSet"]["spec"]["affinity"]["podAntiAffinity"]
         return {name.split("During")[0]: len(terms) for name, terms in rules.items()}
 
-    def test_a_new_release_keeps_its_nodes_apart_through_upgrades(self):
+    def test_a_release_of_0_4_0_keeps_its_nodes_apart_through_upgrades(self):
+        self.sh(f"""mkdir 0.4.0 && git -C {REPOSITORY} archive e90013cc ops/deploy | tar x -C 0.4.0
+            helm install holdfast 0.4.0/ops/deploy/kubernetes/holdfast""")
         self.install({})
         self.assertEqual(self.anti_affinity(), {"required": 1})
         own = {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}

@@ -71,7 +71,7 @@ resources:
   limits: { memory: 4Gi }
 
 # required: each node needs a machine of its own. preferred: nodes may share one, and then fail together.
-# When left out, it is required in a new release, and an upgrade does not add the requirement.
+# When left out, it is preferred, unless `helm upgrade` finds a release that has the requirement.
 antiAffinity: ""
 
 # The zones of the pods 0, 1, 2 …, where Kubernetes does not tell them (before 1.35). They are reported, and do not place the pods.

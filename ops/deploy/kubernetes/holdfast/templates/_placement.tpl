@@ -1,6 +1,6 @@
-{{/* required or preferred. A release that runs without the requirement keeps doing so, because its volumes may share a machine. */}}
+{{/* required or preferred. An upgrade keeps the live choice. `helm template` cannot see that, and its volumes may share a machine. */}}
 {{- define "holdfast.antiAffinity" -}}
-{{- $kept := "required" }}
+{{- $kept := "preferred" }}
 {{- if .Release.IsUpgrade }}
 {{- $kept = lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" "holdfast/anti-affinity" "preferred" }}
 {{- end }}
