@@ -93,6 +93,30 @@ class Recounts(Case):
             done = self.fails(8, f"questions.violations.{member}", f"{VERIFY} --report report --bundle period.hfj")
             self.assertIn("rely on report.json", done.stdout)
 
+    def test_a_report_of_a_newer_release_is_neither_valid_nor_invalid_unless_it_was_changed(self) -> None:
+        report = {**self.report(), "layout_digest": "another"}
+        script = runpy.run_path(str(REPOSITORY / "ops/audit/verify-audit.py"))
+        self.assertEqual(
+            ("holdfast {}.{}.{}".format(*script["RELEASE"]), script["REPORT_FORMAT"]),
+            (report["generator"], report["format"]),
+            "update RELEASE and REPORT_FORMAT in verify-audit.py",
+        )
+        verify = f"{VERIFIERS[1]} --keys keys --report report"
+        later, unknown = {"generator": "holdfast 10.0.0"}, {"framework": {**report["framework"], "id": "iso27001"}}
+        for code, words, content in [
+            (0, "", report | later),
+            (1, "not the built-in ones", report | unknown),
+            (1, "differs from its proof", report | later | unknown | {"evidence": {"2": report["evidence"]["1"]}}),
+            (3, "newer than this verifier", report | later | unknown),
+            (3, "newer than this verifier", {"format": report["format"] + 1}),
+        ]:
+            self.write("report/report.json", json.dumps(content))
+            self.record_again()
+            done = self.fails(code, words, verify)
+            self.assertEqual(("valid" in done.stdout, "INVALID" in done.stderr), (code == 0, code == 1))
+        self.fails(1, "INVALID", f"{verify} --proof keys")
+        self.fails(1, "INVALID: report.json was changed", f"echo >> report/report.json; {verify}")
+
     def both_say(self, words, codes=(8, 1)):
         for verifier, code in zip(VERIFIERS, codes, strict=True):
             self.fails(code, words, f"{verifier} --keys keys --report report")

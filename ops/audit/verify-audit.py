@@ -11,7 +11,8 @@ With --policy FILE, a quorum of the outside witnesses in that file must also hav
 The files must not contradict each other, and a report must be linked to each --checkpoint by a proof or an export.
 A report with custom controls needs --controls DIGEST. Only `holdfast audit verify` recomputes counts and pages.
 Without --keys, a proof or report is checked with the keys inside it. That finds damage, but does not show who signed.
---bundle also needs verify-journal.py, which checks the hash chain. Exit codes: 0 valid, 1 invalid, 2 wrong usage.
+--bundle also needs verify-journal.py, which checks the hash chain.
+Exit codes: 0 valid, 1 invalid, 2 wrong usage, 3 not verified because a report is newer than this verifier.
 """
 
 from __future__ import annotations
@@ -33,6 +34,8 @@ from typing import Any, NamedTuple
 
 NUMBER = "(0|[1-9][0-9]{0,17})"
 AUDIT_REPORT = 525  # the number of the operation `audit.report`
+RELEASE = (0, 4, 0)  # of this script
+REPORT_FORMAT = 2  # the newest that it knows
 # The digests of the controls that each release has built in. `holdfast` reads this list too. Never remove a released one.
 BUILT_IN_CONTROLS = {
     "8ada5a65b7c94fe339a38ca754e69163987e5b0ea857d41c35614d5554e9d4c2",  # soc2, format 1
@@ -508,6 +511,30 @@ def matches_proof(seq: str, listed: dict[str, Any], proven: dict[str, Any]) -> b
     return name in (NAMES.get(number), f"operation {number}") or (number not in NAMES and name not in NAMES.values())
 
 
+class NewerReportError(ValueError):
+    """Nothing that this release can check is wrong. The author may have lied about the release, so it must not pass."""
+
+
+def has_newer_format(report: dict[str, Any]) -> bool:
+    return isinstance(report.get("format"), int) and report["format"] > REPORT_FORMAT
+
+
+def evidence_of(report: dict[str, Any]) -> dict[str, Any]:
+    return {} if has_newer_format(report) else report["evidence"]
+
+
+def verify_controls(report: dict[str, Any], accepted: str | None) -> None:
+    digest = controls_digest(report)
+    require(accepted in (None, digest), f"its controls have the digest {digest}, not the one given with --controls")
+    if accepted or digest in BUILT_IN_CONTROLS:
+        return
+    release = re.match(rf"holdfast {NUMBER}\.{NUMBER}\.{NUMBER}", str(report.get("generator")))
+    if release and tuple(map(int, release.groups())) > RELEASE:
+        raise NewerReportError(f"it says that {release[0]} wrote it, and its controls are unknown")
+    advice = f"if you have reviewed and accept its questions and filters, give --controls {digest}"
+    raise ValueError(f"its controls are not the built-in ones; {advice}")
+
+
 def verify_report(folder: Path, keys: Keys | None, controls: str | None = None) -> str:
     keys = keys or Keys(folder / "keys.txt")
     seal, manifest = verify_proof(folder / "report.tlog-proof", keys), (folder / "SHA256SUMS").read_bytes()
@@ -521,10 +548,7 @@ def verify_report(folder: Path, keys: Keys | None, controls: str | None = None) 
         )
     require("report.json" in listed, "report.json is not the report of this folder")
     report = json.loads((folder / "report.json").read_bytes())
-    records, digest = report["evidence"], controls_digest(report)
-    require(controls in (None, digest), f"its controls have the digest {digest}, not the one given with --controls")
-    advice = f"if you have reviewed and accept its questions and filters, give --controls {digest}"
-    require(controls or digest in BUILT_IN_CONTROLS, f"its controls are not the built-in ones; {advice}")
+    records = evidence_of(report)
     checkpoint = verify_checkpoint(folder / "checkpoint.txt", keys)
     head = "\n\n" + checkpoint.message.decode()
     for seq, record in records.items():
@@ -538,7 +562,10 @@ def verify_report(folder: Path, keys: Keys | None, controls: str | None = None) 
         verify_proof(folder / LINK, keys)
         ends = [checkpoint.message, checkpoints_in(folder / "report.tlog-proof")[0].message]
         require([one.message for one in checkpoints_in(folder / LINK)] == ends, unlinked)
+    if has_newer_format(report):
+        raise NewerReportError(f"it has format {report['format']}, and the newest known one is {REPORT_FORMAT}")
     require(report["checkpoint"]["root"] == checkpoint.root.hex(), "report.json is not for checkpoint.txt")
+    verify_controls(report, controls)
     return f"{len(listed)} files are as {seal['actor']!a} recorded them at {seal['time']}, and {len(records)} records are proven"
 
 
@@ -698,7 +725,7 @@ class History:
         return end
 
     def add_report(self, folder: Path) -> Prefix:
-        for record in json.loads((folder / "report.json").read_bytes())["evidence"].values():
+        for record in evidence_of(json.loads((folder / "report.json").read_bytes())).values():
             self.add(folder / record["proof"])
         seal = self.add(folder / "report.tlog-proof")
         if (folder / LINK).exists():
@@ -759,7 +786,7 @@ def main() -> int:
     path = given.keys
     kept: list[Checkpoint] = []
     ends: dict[Path, Prefix] = {}
-    reports: dict[Path, str] = {}
+    reports: dict[Path, str | NewerReportError] = {}
     try:
         keys = Keys(path) if path else None
         for path in given.checkpoint:
@@ -767,7 +794,11 @@ def main() -> int:
             ends[path] = history.add(path)
             print(f"{path}: valid: {kept[-1]} is signed by a quorum of the trusted keys")
         for path in given.report:
-            reports[path], ends[path] = verify_report(path, keys, given.controls), history.add_report(path)
+            try:
+                reports[path] = verify_report(path, keys, given.controls)
+            except NewerReportError as newer:
+                reports[path] = newer
+            ends[path] = history.add_report(path)
             kept += checkpoints_in(path / "checkpoint.txt") if kept else []
         for path in given.bundle:
             for checkpoint in kept or [checkpoints_in(folder / "checkpoint.txt")[0] for folder in given.report]:
@@ -780,6 +811,10 @@ def main() -> int:
             for other in given.checkpoint:
                 why = f"it is not linked to {other}: add --proof with a consistency proof between that and its checkpoint.txt"
                 require(history.are_linked(ends[path], ends[other]), why)
+            if isinstance(claim, NewerReportError):
+                advice = "Verify it with a newer release of Holdfast, not with the script in its folder"
+                print(f"{path}: NOT VERIFIED: the report is newer than this verifier: {claim}. {advice}", file=sys.stderr)
+                continue
             approvals = verify_approvals(path, given.bundle[0]) if given.bundle else ""
             print(f"{path}: valid: {claim}{approvals}; its counts and its page were not recomputed")
         for path in given.policy:
@@ -792,7 +827,7 @@ def main() -> int:
         print("warning: the files are not linked, so they could be of different histories", file=sys.stderr)
     if not keys:
         print("warning: the keys came from the same files, which anyone can create; give --keys", file=sys.stderr)
-    return 0
+    return 3 if any(isinstance(claim, NewerReportError) for claim in reports.values()) else 0
 
 
 if __name__ == "__main__":
