@@ -2,8 +2,10 @@
 
 import contextlib
 import os
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta
+from typing import Any
 
 import pytest
 from fedzk.config.secrets_manager import get_secrets_manager
@@ -171,11 +173,35 @@ def test_values_of_release_0_3_stay_readable_and_move_to_their_environment(aws, 
     assert "outdated has no value in staging" in caplog.text
     assert [aws.value(f"holdfast-env/staging/{name}") for name in ("own", "outdated")] == ["old", None]
     staging.store_secret("outdated", "staging's")
-    assert staging.delete_secret("own")
+    assert "go to holdfast-env/staging/own" in caplog.text
+    assert staging.delete_secret("own") and "only holdfast-env/staging/own is deleted" in caplog.text
     with pytest.raises(holdfast.SecretNotFoundError):
         staging.retrieve_secret("own")
     assert [name for name in staging.list_secrets() if name.endswith(("own", "outdated"))] == ["outdated"]
     assert (aws.value("own"), aws.value("outdated")) == ("old", "newer")
+
+
+def test_a_writer_is_told_of_a_stale_plain_name_and_can_return_to_it(
+    aws: external_stores.ExternalStore,
+    fedzk_on_aws: Callable[..., Any],
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    fedzk_on_aws("", host=1).store_secret("consumed", "first")
+    monkeypatch.setenv("HOLDFAST_PLAIN_NAMES", "another")
+    manager = fedzk_on_aws("live")
+    for name in "fresh", "consumed", "consumed":
+        manager.store_secret(name, "second")
+    (warning,) = [message for message in caplog.messages if "HOLDFAST_PLAIN_NAMES=live" in message]
+    assert "holdfast-env/live/consumed" in warning and "read consumed" in warning and aws.value("consumed") == "first"
+
+    monkeypatch.setenv("HOLDFAST_PLAIN_NAMES", "live")
+    manager = fedzk_on_aws("live")
+    manager.store_secret("consumed", "third")
+    assert (aws.value("consumed"), aws.value("fresh")) == ("third", "second")
+    assert "read holdfast-env/live/consumed keep the old value" in caplog.text
+    assert fedzk_on_aws("live", host=1).retrieve_secret("consumed") == "third"
+    assert manager.delete_secret("fresh") and "fresh" not in manager.list_secrets()
 
 
 def test_azure_adapters_keep_environments_apart_whose_names_it_would_spell_alike(on_both_hosts):

@@ -6,6 +6,7 @@ environment, from which the other secrets are copied when they are read. So a ho
 
 Each named environment writes to its own folder of the store. A secret that the folder lacks is read from its plain name, where
 other tools, earlier releases and programs without an environment write. The folder and the whole store each have a mirror.
+The environment that HOLDFAST_PLAIN_NAMES names has no folder, as in release 0.3.
 """
 
 import contextlib
@@ -43,6 +44,8 @@ _OUTAGE_PAUSE_SECONDS = 30
 _UNLISTED = "folders could not be listed"
 _PARTIAL = ("were skipped", _UNLISTED)
 _DEFAULT_ENVIRONMENT = "development"
+# Its value is an environment, so that a copy of production's settings does not let staging overwrite production's values.
+_PLAIN_NAMES = "HOLDFAST_PLAIN_NAMES"
 
 
 @dataclass(frozen=True)
@@ -94,13 +97,16 @@ class SharedStore:
             )
         self._settings = {name: value for name, value in target.settings.items() if value}
         place = {name: value for name, value in self._settings.items() if name not in ("ca_cert", "kms_key")}
-        self.environment, self._names = environment, StoreNames(target.kind, environment)
-        folder, local = self._names.folder, environment or _DEFAULT_ENVIRONMENT
+        in_folder, plain = StoreNames(target.kind, environment), StoreNames(target.kind, None)
+        self.environment = environment
+        self._names, self._unused_names = (plain, in_folder) if variable(_PLAIN_NAMES) == environment else (in_folder, plain)
+        folder, local = in_folder.folder, environment or _DEFAULT_ENVIRONMENT
         digest, own_digest = _digest(target.account, place), _digest(target.account, place, folder)
-        # By the folder that they mirror. Without an environment, there is only one.
-        self._mirror_environments = {folder: f"{local}-in-{own_digest}", "": f"{local}-in-{digest}"}
+        # By the folder that they mirror. With plain names, there is only one.
+        self._mirror_environments = {self._names.folder: f"{local}-in-{own_digest}", "": f"{local}-in-{digest}"}
         self._mirrors_with_store: set[str] = set()
         self._reported_plain: set[str] = set()
+        self._checked_for_stale: set[str] = set()
         self._scan_due: dict[str, float] = {}
         # By path: a name in the store, its version in the mirror, and the version here that has its value.
         self._copied: dict[str, tuple[str, int, int]] = {}
@@ -108,10 +114,10 @@ class SharedStore:
         self._retry_at = 0.0
         usual = f"{local}-{target.kind}-{digest}"
         with contextlib.ExitStack() as on_error:
-            name = usual if self._claim(usual) else f"{local}-{target.kind}-{own_digest}"
+            name = usual if self._claim(usual, folder) else f"{local}-{target.kind}-{own_digest}"
             self.client = on_error.enter_context(self._connect(name))
             self._address = self._create_store(self.client).address
-            if not self._pushes_to_plain_names():
+            if not self._pushes_to_unused_names():
                 self._put_push_route()
             on_error.pop_all()
 
@@ -135,7 +141,7 @@ class SharedStore:
         """
         self._check_name(path)
         with self._exclusive():
-            self._move_to_folder()
+            self._move_route()
             self._write(path, put)
 
     def delete(self, path: str) -> bool:
@@ -166,6 +172,26 @@ class SharedStore:
             if not self.is_reserved(path):
                 self.write(path)
 
+    def warn_of_stale_names(self, *paths: str) -> None:
+        """Warns once of each of these pushed secrets that the store also has under the name that this host does not write."""
+        if not self.environment or not (unchecked := {*paths} - self._checked_for_stale):
+            return
+        # A dry run only lists names. A mirror would fetch the values of other environments.
+        plan = self.client.routes.plan(NAME, "/", to=NAME, tags=[NAME], remote_prefix=self._unused_names.folder or "/")
+        if not any("could not be listed, so" in warning for warning in plan.warnings):
+            self._checked_for_stale |= unchecked
+        setting = f"{_PLAIN_NAMES}={self.environment}"
+        remedy = (
+            f"Point them at the new name. Or, if the store serves only {self.environment}, set {setting} on all hosts "
+            "and write the secret again"
+            if self._names.folder
+            else f"Set {setting} on all hosts, and delete the unused name with the store's tools"
+        )
+        for item in plan.items:
+            if item.path in unchecked and item.action not in ("create", "fail"):
+                message = "writes and rotations go to %s in the store, so programs that read %s keep the old value. %s"
+                _log.warning(message, self.remote_name(item.path), item.remote_name, remedy)
+
     def stop_pushing(self, path: str) -> None:
         """For a secret that the store rotates."""
         self.client.set_metadata(path, tags=[tag for tag in self.client.info(path).tags if tag != NAME])
@@ -175,7 +201,7 @@ class SharedStore:
         known = {self._names.plain(info.path): info.path for info in self.client.list()}
         found: dict[str, str] = {}
         with self._exclusive():
-            self._move_to_folder()
+            self._move_route()
             for folder in self._mirror_environments:
                 with self._mirror(folder, force=True) as (_, copies):
                     self._check_listed(folder, self._names.plain(folder))
@@ -200,26 +226,26 @@ class SharedStore:
             purpose = "the store's credential" if path == CREDENTIAL else "the folders of environments"
             raise misconfigured(f"the name {path} is reserved for {purpose}")
 
-    def _claim(self, local_environment: str) -> bool:
+    def _claim(self, local_environment: str, folder: str) -> bool:
         """Programs with and without HOLDFAST_ENV=development need two routes. The first keeps the history of both."""
         file = self._server.directory / f"{local_environment}.folder"
         with locked(self._server.directory / "folders.lock"):
             if not file.exists():
-                file.with_suffix(".new").write_text(self._names.folder)
+                file.with_suffix(".new").write_text(folder)
                 file.with_suffix(".new").replace(file)
-            return file.read_text() == self._names.folder
+            return file.read_text() == folder
 
     def _put_push_route(self) -> None:
         self.client.routes.put(NAME, "/", to=NAME, tags=[NAME], on_delete="remove", remote_prefix=self._names.folder or "/")
 
-    def _pushes_to_plain_names(self) -> bool:
-        """Whether a named environment still has the route of release 0.3 or earlier."""
+    def _pushes_to_unused_names(self) -> bool:
+        """Whether a named environment has the route of release 0.3 or earlier, or from before HOLDFAST_PLAIN_NAMES changed."""
         routes = self.client.routes.list() if self.environment else []
-        return any(route.name == NAME and route.remote_prefix != self._names.folder for route in routes)
+        return any(route.name == NAME and route.remote_prefix.lstrip("/") != self._names.folder for route in routes)
 
-    def _move_to_folder(self) -> None:
-        """Copies what this host has written to the environment's folder. The plain names stay, because others may read them."""
-        if not self._pushes_to_plain_names():
+    def _move_route(self) -> None:
+        """Copies what this host has written to the names that it now uses. The former ones stay, because others may read them."""
+        if not self._pushes_to_unused_names():
             return
         self._scan(self.client, force=True)
         for copy in self.client.routes.copies(state="drift"):
@@ -228,14 +254,19 @@ class SharedStore:
                 self.client.routes.resolve(copy.path, keep="theirs")
             else:
                 self.stop_pushing(copy.path)
+        for info in self.client.list(ROOT):
+            self.stop_pushing(info.path)
         self._put_push_route()
         self._scan(self.client, force=True)
+        # Schedules rotate these in the background, where nobody would see a warning.
+        self.warn_of_stale_names(*(info.path for info in self.client.list() if NAME in info.tags))
 
     def _write(self, path: str, put: Callable[[], object]) -> None:
         was_read = (known := self._info(path)) is not None and NAME not in known.tags
         put()
         if NAME not in (info := self.client.info(path)).tags:
             self.client.set_metadata(path, tags=[*info.tags, NAME])
+        self.warn_of_stale_names(path)
         try:
             self.client.routes.wait(path, info.newest_version, store=NAME)
         except holdfast.SecretsManagementError as error:
@@ -248,20 +279,23 @@ class SharedStore:
 
     def _hide_plain(self, path: str) -> None:
         """Without a tombstone, deleting the environment's value would bring back an older one."""
-        if not self.environment:
+        if not self._names.folder:
             return
         with self._mirror("", force=True) as (_, copies):
             if self._names.plain(path) not in copies:
                 return
         self._write(tombstone(path), lambda: self.client.put(tombstone(path), "deleted"))
         _log.warning(
-            "%s is deleted only in %s; its plain name stays in the store, for other environments", path, self.environment
+            "only %s is deleted, so programs that read %s keep the old value. "
+            "If no other environment needs that name, delete it with the store's tools",
+            self.remote_name(path),
+            self._names.plain(path),
         )
 
     def _refresh(self, path: str, known: holdfast.SecretInfo | None, *, force: bool) -> None:
         self._check_name(path)
-        if self._pushes_to_plain_names():
-            self._move_to_folder()
+        if self._pushes_to_unused_names():
+            self._move_route()
             known = self._info(path)
         if known and NAME in known.tags:
             self._scan(self.client, force=force)

@@ -208,6 +208,7 @@ class AWSAdapter(_StoreAdapter):
             return False
         if self._store.environment and not self._store.is_in_folder(secret_id):
             self._store.write(secret_id)
+        self._store.warn_of_stale_names(secret_id)
         aws = boto3.client(
             "secretsmanager", region_name=self._target.settings["region"], endpoint_url=self._target.settings["endpoint"]
         )
