@@ -226,6 +226,24 @@ def test_an_adapter_without_an_environment_does_not_overwrite_the_value_of_anoth
     assert aws.value("guarded") == "production's"
 
 
+def test_any_host_updates_a_value_of_the_same_or_an_unknown_environment(
+    on_both_hosts: Callable[..., Any], caplog: pytest.LogCaptureFixture
+) -> None:
+    with external_stores.start("azure") as azure:
+        one, other = on_both_hosts(beast.AzureAdapter, **variables("azure", azure.facts))
+        secret = beast.Secret("key", "first", environment="production")
+        assert one.store_secret(replace(secret, environment=None))
+        for adapter in other, one:
+            assert adapter.update_secret("key", replace(secret, value="second"))
+            assert caplog.text.count("its value is unknown") == 1 and adapter.list_secrets() == ["key"]
+
+        secret = beast.Secret("reused", "first", environment="production")
+        assert one.store_secret(secret) and one.delete_secret("reused")
+        assert one.store_secret(replace(secret, environment=None))
+        assert other.update_secret("reused", replace(secret, value="second", environment="staging"))
+        assert "cannot tell its environment" not in caplog.text
+
+
 def test_the_local_adapter_uses_the_local_server_beside_a_cluster(on_both_hosts, configured, root):
     production, staging = (next(on_both_hosts(lambda name=name: beast.LocalAdapter(name))) for name in ("production", "staging"))
     assert production.store_secret(beast.SecretTestFactory.create_test_secret(beast.Environment.PRODUCTION))

@@ -44,3 +44,8 @@ class StoreNames:
 def tombstone(path: str) -> str:
     """The secret by which an environment that has deleted `path` stops reading the plain name."""
     return f"{ROOT}deleted/{path}"
+
+
+def environment_mark(path: str) -> str:
+    """The secret that says which environment the value of a plain name belongs to."""
+    return f"{ROOT}_marks/{path}"

@@ -25,7 +25,7 @@ import holdfast
 from .._errors import misconfigured
 from .._files import locked, variable
 from .._secret import encode
-from ._store_names import ROOT, StoreNames, tombstone
+from ._store_names import ROOT, StoreNames, environment_mark, tombstone
 from ._store_names import Kind as Kind
 from ._versions import live_version
 
@@ -44,6 +44,8 @@ _OUTAGE_PAUSE_SECONDS = 30
 _UNLISTED = "folders could not be listed"
 _PARTIAL = ("were skipped", _UNLISTED)
 _DEFAULT_ENVIRONMENT = "development"
+# Replaces a mark that no longer applies, because only the host that created it can delete it.
+_UNMARKED = "-"
 # Its value is an environment, so that a copy of production's settings does not let staging overwrite production's values.
 _PLAIN_NAMES = "HOLDFAST_PLAIN_NAMES"
 
@@ -162,7 +164,41 @@ class SharedStore:
                     "manages it. Use the store's own tools"
                 )
                 raise holdfast.SecretsManagementError(message, reason="conflict")
+            if self._info(mark := environment_mark(path)):
+                self._remove_mirror_routes()
+                self.client.delete(mark, versions="all")
+                self._scan(self.client, force=True)
             return True
+
+    def marked_environment(self, path: str, *, force: bool) -> str | None:
+        """The environment of a plain name's value. None if the store has no mark that this host can read."""
+        unavailable = contextlib.suppress(holdfast.BackendUnavailableError)
+        with self._exclusive(), unavailable, self._mirror("", force=force) as (mirror, copies):
+            copy = copies.get(self._names.plain(environment_mark(path)))
+            if copy and copy.state == "synced" and (environment := mirror.get(copy.path).reveal()) != _UNMARKED:
+                return environment
+        return None
+
+    def mark_environment(self, path: str, environment: str | None) -> None:
+        """A failure is only a warning: credentials of earlier releases may be limited to the plain names."""
+        mark = environment_mark(path)
+        with self._exclusive():
+            with contextlib.suppress(holdfast.SecretsManagementError):
+                version = self.client.put(mark, environment or _UNMARKED, tags=[NAME]).version
+                # Unlike `routes.wait`, a scan does not wait for the retries of a denied write.
+                self._scan(self.client, force=True)
+                if self._drift(mark):
+                    self.client.routes.resolve(mark, keep="ours", timeout=_SCAN_SECONDS[1])
+                copies = self.client.routes.copies(mark, state="synced")
+                if any(copy.path == mark and copy.version >= version for copy in copies):
+                    return
+            with contextlib.suppress(holdfast.SecretsManagementError):
+                self.stop_pushing(mark)
+        _log.warning(
+            "%s is stored, but other hosts cannot tell its environment. Allow the credential to write %s",
+            path,
+            self._names.plain(mark),
+        )
 
     def push_restored(self, paths: list[str]) -> None:
         """Writes restored secrets to the store. A restored credential may have expired, so the current one replaces it."""

@@ -1,6 +1,7 @@
 """Backends that keep secrets on the local server, or in Vault, AWS or Azure, which they reach through it."""
 
 import importlib
+import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
@@ -20,6 +21,7 @@ from .models import AccessContext, AccessPolicy, ClientConfig, Environment, Filt
 from .storage import in_environment, put, schedule
 
 VaultRotationConfig = RotationPolicy
+_log = logging.getLogger("holdfast")
 # Starts the tag by which an adapter without an environment remembers a secret's.
 _ENVIRONMENT_TAG = f"{NAME}-in-"
 
@@ -99,6 +101,10 @@ class _StoreAdapter(HoldfastBackend):
         if self._exists(secret.id):
             return False
         self._write(secret)
+        # A deleted secret of this name may have left its mark.
+        wanted = environment_name(secret.chosen("environment"))
+        if not self._store.environment and self._store.marked_environment(secret.id, force=False) != wanted:
+            self._store.mark_environment(secret.id, wanted)
         return True
 
     def retrieve_secret(self, secret_id: str) -> Secret:
@@ -111,8 +117,13 @@ class _StoreAdapter(HoldfastBackend):
         self._check_environment(secret, secret_id)
         if not self._exists(secret_id):
             return False
-        self._check_overwrite(secret, secret_id)
+        wanted = None if self._store.environment else environment_name(secret.chosen("environment"))
+        marked = wanted and self._store.marked_environment(secret_id, force=True)
+        if wanted:
+            self._check_overwrite(secret_id, wanted, marked)
         self._write(secret if secret.id == secret_id else replace(secret, name=secret_id, id=""))
+        if marked != wanted:
+            self._store.mark_environment(secret_id, wanted)
         return True
 
     def delete_secret(self, secret_id: str) -> bool:
@@ -140,16 +151,15 @@ class _StoreAdapter(HoldfastBackend):
             context = AccessContext(environment=secret.chosen("environment"))
             check_environment(self.client, context, path, "write", self._store.environment)
 
-    def _check_overwrite(self, secret: Secret, path: str) -> None:
-        """A plain name does not tell its environment. Only the host that wrote the value knows it."""
-        if self._store.environment or not (wanted := environment_name(secret.chosen("environment"))):
-            return
+    def _check_overwrite(self, path: str, wanted: str, marked: str | None) -> None:
+        """A plain name does not tell its environment. Without a mark in the store, only the host that wrote it may know."""
         tags = self.client.info(path).tags
-        if NAME not in tags or any(tag.startswith(_ENVIRONMENT_TAG) and tag != _ENVIRONMENT_TAG + wanted for tag in tags):
-            message = (
-                f"{path} was not changed, because its value may belong to another environment than {wanted}. "
-                "Pass environment= to the adapter, or set HOLDFAST_ENV"
-            )
+        owner = marked or next((tag.removeprefix(_ENVIRONMENT_TAG) for tag in tags if tag.startswith(_ENVIRONMENT_TAG)), None)
+        remedy = "To keep environments apart, pass environment= to the adapter, or set HOLDFAST_ENV"
+        if owner is None:
+            _log.warning("overwriting %s for %s, although the environment of its value is unknown. %s", path, wanted, remedy)
+        elif owner != wanted:
+            message = f"{path} was not changed, because its value belongs to {owner}, not to {wanted}. {remedy}"
             raise holdfast.EnvironmentViolationError(message, reason="violation")
 
     def _write(self, secret: Secret) -> None:
@@ -158,7 +168,8 @@ class _StoreAdapter(HoldfastBackend):
         if not self._store.environment and (environment := environment_name(secret.chosen("environment"))):
             marks = [_ENVIRONMENT_TAG + environment]
         # The tag NAME keeps the secret on its route.
-        tags = sorted({*(old if secret.tags is None else secret.tags), *marks, NAME})
+        kept = [tag for tag in old if not tag.startswith(_ENVIRONMENT_TAG)]
+        tags = sorted({*(kept if secret.tags is None else secret.tags), *marks, NAME})
         own = replace(secret, environment=None, tags=tags)
         self._store.write(secret.id, lambda: put(self.client, own))
 
