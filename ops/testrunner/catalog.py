@@ -1,5 +1,6 @@
 """Every suite, in the order in which the queue starts them. ops/docs/develop/testing.md describes the phases."""
 
+from . import releases
 from .environment import PROCESSORS
 from .suites import PRODUCT, Browser, Nextest, Pytest, Script, Suite
 
@@ -79,6 +80,10 @@ OPTIONAL: list[Suite] = [
     journeys("decade", "test_ten_years.py", variables=LONG_FORM),
     Pytest("stores", f"{STORES}/tests", ["sdk_*.py", "test_*.py"], [STORES, E2E], "store-sdks", together=True),
     Browser("browser", "(?!quick)"),
+    *(
+        Script("old-tests", f"ops/released/old_tests.py {file}", "the tests of earlier releases; they need the Git history")
+        for file in releases.all_files() or [""]
+    ),
     Pytest("buckets", "cluster-tests/buckets", imports=[RECOVERY]),
     Pytest("cloud", "cluster-tests/cloud", imports=[E2E], needs=["test-programs", "moto"]),
     Script("drills", f"{DRILLS}/import-vault.sh", variables=LONG_FORM),
