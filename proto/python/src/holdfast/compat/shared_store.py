@@ -294,8 +294,18 @@ class SharedStore:
             self.stop_pushing(info.path)
         self._put_push_route()
         self._scan(self.client, force=True)
+        if not self._names.folder:
+            self._adopt_plain_values()
         # Schedules rotate these in the background, where nobody would see a warning.
         self.warn_of_stale_names(*(info.path for info in self.client.list() if NAME in info.tags))
+
+    def _adopt_plain_values(self) -> None:
+        """Either value may be the newer one, so that of the store's other consumers is not overwritten unasked."""
+        for copy in self.client.routes.copies(state="drift"):
+            if copy.drift != "disabled":
+                self.client.routes.resolve(copy.path, keep="theirs")
+                message = "now using the store's %s, which differs from %s. If the latter is current, write the secret again"
+                _log.warning(message, copy.remote_name, self._unused_names.own(copy.path))
 
     def _write(self, path: str, put: Callable[[], object]) -> None:
         was_read = (known := self._info(path)) is not None and NAME not in known.tags
