@@ -47,10 +47,12 @@ class ForwardProxy(socketserver.ThreadingTCPServer):
 
     daemon_threads = True
 
-    def __init__(self, target: str) -> None:
+    def __init__(self, target: str, source: str = "127.0.0.1") -> None:
+        """The node sees the loopback address `source`."""
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.target, self.status = ("127.0.0.1", int(target.rpartition(":")[2])), 200
         self.address = f"127.0.0.1:{self.server_address[1]}"
+        self.source = source
         self.requests: list[str] = []
         threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
 
@@ -66,7 +68,7 @@ class ForwardProxy(socketserver.ThreadingTCPServer):
             self.requests.append(head.decode())
             request.sendall(f"HTTP/1.1 {self.status} Status\r\n\r\n".encode())
             if self.status == 200:
-                with socket.create_connection(self.target) as node:
+                with socket.create_connection(self.target, source_address=(self.source, 0)) as node:
                     _relay(request, node)
 
 
