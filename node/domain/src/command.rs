@@ -217,7 +217,7 @@ pub enum Command {
     },
     /// A command that is not simply the client's request. It needs `FINAL_ANSWERS_LEVEL`.
     Attempt {
-        attempt: crate::decide::Attempt,
+        attempt: Attempt,
         command: Box<Command>,
     },
 }
@@ -284,4 +284,24 @@ pub struct Founding {
     pub root_token: TokenHash,
     /// The system's own key, and what holds the root key; none where a test needs none.
     pub keys: Option<FoundingKeys>,
+}
+
+/// How a command relates to the client's request, if the node does more than pass that on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attempt {
+    /// Keyed hash of the client's request and its id, if attempts of it can lead to different messages. 0: no answer is final.
+    pub request_hash: Option<u64>,
+    /// After a conflict, the node submits another command instead of answering.
+    pub retries_conflict: bool,
+}
+
+impl Attempt {
+    /// For a command that is never applied, such as a dry run.
+    pub const UNTRACKED: Attempt = Attempt { request_hash: Some(0), retries_conflict: false };
+
+    /// Whether the node submits another command after this refusal.
+    #[must_use]
+    pub fn is_retried_after(self, rejection: &Rejection) -> bool {
+        self.retries_conflict && matches!(rejection, Rejection::Conflict { .. })
+    }
 }

@@ -2,12 +2,12 @@
 
 use crate::areas::AreaUpkeep;
 use crate::batch::Decision;
-use crate::command::{Command, Upkeep};
+use crate::command::{Attempt, Command, Upkeep};
 use crate::decide::areas::break_glass;
 use crate::decide::concurrent_edits::{self, LastWrites};
 use crate::decide::guard::notice::Recent;
 use crate::decide::{
-    Answer, Attempt, Context, FOUNDER, authenticate, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
+    Answer, Context, FOUNDER, authenticate, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
 };
 use crate::event::Event;
 use crate::identity::{IdentityEvent, user_principal};

@@ -16,7 +16,7 @@
 use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
 use node_domain::Rejection;
-use node_domain::decide::Attempt;
+use node_domain::command::Attempt;
 use node_domain::ids::TokenHash;
 use node_domain::policy::acl::AclRequest;
 use node_services::api::secrets::SecretsService;

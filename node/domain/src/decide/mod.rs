@@ -35,13 +35,12 @@ pub use disclosure::{Clearance, Purpose, Readable};
 pub use founding::FOUNDER;
 pub use guard::Approvals;
 pub use guard::notice::alert;
-pub use retries::Attempt;
 pub use rotation::copies::{ValueAt, ValueCopy};
 pub use rotation::custody::{Custody, Origin, Pin, Trigger};
 
 use describe::describe_briefly;
 
-use crate::command::{Command, Upkeep};
+use crate::command::{Attempt, Command, Upkeep};
 use crate::event::Event;
 use crate::guard::GuardAnswer;
 use crate::identity::{IdentityAnswer, IdentityCommand, LoginCommand};

@@ -5,7 +5,7 @@
 
 use super::{Answer, Context, Decided, Desk, areas, decide_new, describe_briefly};
 use crate::batch::leaves_receipt;
-use crate::command::Command;
+use crate::command::{Attempt, Command};
 use crate::event::Event;
 use crate::head::Ask;
 use crate::identity::IdentityCommand;
@@ -14,30 +14,9 @@ use crate::keys::KeysAnswer;
 use crate::operation::{FINAL_ANSWERS_LEVEL, Operation};
 use crate::rejection::Rejection;
 use crate::state::{FinalAnswer, Receipt, State};
-use serde::{Deserialize, Serialize};
 
 /// From this feature level on, a receipt's fingerprint includes the token.
 const TOKEN_COUNTED: u32 = 2;
-
-/// How a command relates to the client's request, if the node does more than pass that on.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Attempt {
-    /// Keyed hash of the client's request and its id, if attempts of it can lead to different messages. 0: no answer is final.
-    pub request_hash: Option<u64>,
-    /// After a conflict, the node submits another command instead of answering.
-    pub retries_conflict: bool,
-}
-
-impl Attempt {
-    /// For a command that is never applied, such as a dry run.
-    pub const UNTRACKED: Attempt = Attempt { request_hash: Some(0), retries_conflict: false };
-
-    /// Whether the node submits another command after this refusal.
-    #[must_use]
-    pub fn is_retried_after(self, rejection: &Rejection) -> bool {
-        self.retries_conflict && matches!(rejection, Rejection::Conflict { .. })
-    }
-}
 
 /// Whether a refusal ends its request. After the others, clients are told to send the same request again.
 fn is_final(rejection: &Rejection) -> bool {

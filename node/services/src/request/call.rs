@@ -4,7 +4,7 @@ use crate::request::caller::{Oversized, Shown};
 use crate::request::warnings::Warnings;
 use axum::http::HeaderMap;
 use node_core::status::Refused;
-use node_domain::decide::Attempt;
+use node_domain::command::Attempt;
 use node_domain::policy::acl::AclRequest;
 use rustls_pki_types::CertificateDer;
 use std::net::IpAddr;

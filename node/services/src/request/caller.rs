@@ -7,7 +7,7 @@ use crate::traces::Traced;
 use node_core::clock::Clock;
 use node_core::engine::View;
 use node_core::network::{Network, network};
-use node_domain::decide::Attempt;
+use node_domain::command::Attempt;
 use node_domain::ids::TokenHash;
 use node_domain::operation::Operation;
 use node_domain::policy::Asking;

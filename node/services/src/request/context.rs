@@ -22,7 +22,7 @@ use node_core::engine::{Engine, Lost, View};
 use node_core::gate::Gate;
 use node_core::repair::values::ValueRepair;
 use node_core::status::Refused;
-use node_domain::decide::Attempt;
+use node_domain::command::Attempt;
 use node_domain::identity::LoginCommand;
 use node_domain::ids::{ConnectionName, EnvironmentName, TokenHash};
 use node_domain::limits;
@@ -242,47 +242,6 @@ impl ServiceContext {
             format!("node-{}", self.node_id),
         );
         permit.map(drop)
-    }
-
-    /// Takes a call in that changes something: the same id with another content is not the same request.
-    pub fn receive_change<T: prost::Message + Asked>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
-        let (caller, message) = self.receive(call, operation);
-        (self.fingerprinted(caller, &message), message)
-    }
-
-    /// As `receive_change`, for what holds a password: `without` takes it out, so that no fast hash of it is kept in log and receipts.
-    pub fn receive_secretive<T: prost::Message + Clone + Asked>(
-        &self,
-        call: Call<T>,
-        operation: Operation,
-        without: impl FnOnce(&mut T),
-    ) -> (Caller, T) {
-        // A corrected password is another request. The token's text is stored nowhere, so a hash that includes it reveals nothing.
-        let token = call.bearer_token().map(|token| zeroize::Zeroizing::new(token.to_owned()));
-        let (mut caller, message) = self.receive(call, operation);
-        if let Some(token) = token {
-            self.identify(&mut caller, &[token.as_bytes(), &zeroize::Zeroizing::new(message.encode_to_vec())]);
-        }
-        let mut rest = message.clone();
-        without(&mut rest);
-        (self.fingerprinted(caller, &rest), message)
-    }
-
-    fn fingerprinted<T: prost::Message>(&self, mut caller: Caller, message: &T) -> Caller {
-        // Two methods may take the same message: which one was called is part of what was asked. Nodes of earlier releases have patches
-        // under this number, and the same request may come to them and to this one.
-        let operation = match caller.operation {
-            Operation::SecretPatch => Operation::SecretSetMetadata,
-            operation => operation,
-        };
-        let mut asked = zeroize::Zeroizing::new(Vec::<u8>::with_capacity(size_of::<u16>() + message.encoded_len()));
-        asked.extend_from_slice(&(operation as u16).to_be_bytes());
-        message.encode(&mut *asked).expect("a vector takes every byte");
-        caller.ask.fingerprint = self.sealing.fingerprint(&asked);
-        if caller.edit.is_some() {
-            self.identify(&mut caller, &[&asked]);
-        }
-        caller
     }
 
     /// Refuses a command that an older leader could not decode, although it knows the operation.

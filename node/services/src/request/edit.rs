@@ -4,7 +4,7 @@ use super::{Asked, Caller, Done, ServiceContext};
 use futures::future::BoxFuture;
 use node_core::engine::View;
 use node_core::status::Refused;
-use node_domain::decide::Attempt;
+use node_domain::command::Attempt;
 use node_domain::policy::Capability;
 use node_domain::{Command, Event, Head, Rejection, State};
 use parking_lot::Mutex;

@@ -7,6 +7,7 @@ mod caller;
 mod change_feed;
 mod context;
 mod edit;
+mod fingerprint;
 pub mod grpc;
 pub mod json_limits;
 mod operation_metrics;

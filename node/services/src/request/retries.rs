@@ -2,7 +2,7 @@
 
 use super::{Asked, Caller, Done, ServiceContext};
 use node_core::status::Refused;
-use node_domain::decide::Attempt;
+use node_domain::command::Attempt;
 use node_domain::operation::FINAL_ANSWERS_LEVEL;
 use node_domain::{Command, Rejection, State};
 use std::mem::discriminant;
@@ -45,15 +45,6 @@ impl Caller {
 }
 
 impl ServiceContext {
-    /// Identifies a request by more than its fingerprint covers, unless an outer call has done so. A confirmed edit is another request than
-    /// the unconfirmed one.
-    pub(super) fn identify(&self, caller: &mut Caller, content: &[&[u8]]) {
-        let options = caller.edit.as_ref().map(|edit| prost::Message::encode_to_vec(&edit.options)).unwrap_or_default();
-        let call: [&[u8]; 3] = [&caller.ask.request, caller.operation.word().as_bytes(), &options];
-        let whole = zeroize::Zeroizing::new([&call[..], content].concat().join(&0));
-        caller.attempt.request_hash.get_or_insert_with(|| self.sealing.fingerprint(&whole));
-    }
-
     /// A refusal as its caller gets it: it says if it is final.
     pub fn refusal(&self, caller: &Caller, rejection: Rejection) -> Refused {
         let record = caller.final_record(&self.view().state, &rejection);

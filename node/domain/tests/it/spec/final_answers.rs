@@ -4,7 +4,7 @@ use super::matrix::full_world;
 use super::matrix::samples::{Sample, sample};
 use super::*;
 use node_domain::areas::leases::Which;
-use node_domain::decide::Attempt;
+use node_domain::command::Attempt;
 use node_domain::ids::Stamp;
 use node_domain::members::MembersEvent;
 use node_domain::operation::{FINAL_ANSWERS_LEVEL, Operation};
