@@ -2,6 +2,7 @@
 
 import base64
 import re
+import socket
 
 from harness import Case, Cluster, free_ports, until
 from proxy_support import BALANCER, ProxyCase
@@ -37,15 +38,26 @@ class HttpsProxy(Case):
         self.assertIn(base64.b64encode(b"ana:hunter@2").decode(), self.proxy.requests[0])
 
     def test_loopback_and_no_proxy_bypass_it(self):
+        self.variables["HOLDFAST_PROXY"] = self.variables["HTTPS_PROXY"]
         self.sh("holdfast env list")
         self.sh(self.reachable, no_proxy=f"example.com, {REMOTE_HOST}")
         self.assertEqual(self.proxy.requests, [])
 
     def test_a_proxy_that_refuses_hangs_or_is_unusable_does_not_block_a_reachable_node(self):
         for self.proxy.status in (403, 0):
-            self.sh(self.reachable)
+            self.sh(self.reachable, HOLDFAST_PROXY=self.variables["HTTPS_PROXY"])
         for proxy in (f"127.0.0.1:{self.closed_port}", f"socks5://127.0.0.1:{self.closed_port}", "not a URL"):
-            self.sh(self.reachable, HTTPS_PROXY=proxy)
+            self.sh(self.reachable, HOLDFAST_PROXY=proxy)
+
+    def test_a_token_that_is_bound_to_the_proxy_is_told_how_to_prefer_it(self):
+        proxy = self.enterContext(ForwardProxy(self.cluster.address(1), source="127.0.0.2"))
+        self.sh("holdfast token create $APP --policy root --ttl 1h --bind-cidr 127.0.0.2/32 --out bound")
+        self.fails(5, "set HOLDFAST_PROXY", f"{self.reachable} --token-file bound", HTTPS_PROXY=proxy.address)
+        self.sh(f"{self.reachable} --token-file bound", HOLDFAST_PROXY=proxy.address)
+
+    def test_a_direct_route_that_never_answers_does_not_block_the_proxy(self):
+        self.enterContext(socket.create_server(("127.0.0.1", self.closed_port)))
+        self.sh(self.firewalled)
 
     def test_the_error_names_both_routes_and_no_password(self):
         self.proxy.status = 407

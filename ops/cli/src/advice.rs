@@ -3,12 +3,18 @@
 pub(crate) mod environments;
 
 use crate::{
-    exit::{Cause, Failure},
+    exit::{Cause, Exit, Failure},
     settings::Session,
 };
 
 /// Adds what only the session knows: where the token came from, and which environments exist.
 pub(crate) async fn complete(failure: Failure, session: &Session) -> Failure {
+    if failure.exit == Exit::NotAuthenticated && session.addresses.iter().any(|address| proto_client::has_fallback_proxy(address))
+    {
+        session.out.warn(
+            "HTTPS_PROXY is used only if a direct connection fails; if access depends on its address, set HOLDFAST_PROXY to it",
+        );
+    }
     let advice = match failure.cause() {
         Cause::InvalidToken => Some(session.token_advice()),
         Cause::MissingEnvironment(name) => environments::advice_if_missing(session, name).await,

@@ -36,6 +36,8 @@ use crate::{
 pub(crate) const REACH_MAX: Duration = Duration::from_secs(2);
 /// Maximum time for the handshake while there are other nodes: after it the next one is asked.
 const SOON: Duration = Duration::from_millis(500);
+/// A firewall may drop direct connections silently. Without a TCP connection after this time, the proxy is tried too (RFC 8305).
+const DIRECT_HEAD_START: Duration = Duration::from_millis(250);
 
 /// The system's trust store. Unreadable entries are left out, as other TLS clients do.
 static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
@@ -120,10 +122,23 @@ impl Way {
 
     async fn connect(self, http: HttpConnector<Names>, proxy: Option<Proxy>, to: Uri) -> Result<Connection, BoxError> {
         let deadline = Instant::now() + self.limit;
-        let direct = self.secure(dial(http, to.clone()).boxed(), deadline);
+        let is_reached = AtomicBool::new(false);
+        let tcp = dial(http, to.clone()).inspect(|stream| is_reached.store(stream.is_ok(), Ordering::Relaxed));
+        let direct = self.secure(tcp.boxed(), deadline);
         let Some(proxy) = &proxy else { return direct.await.map_err(|failed| failed.0) };
         let proxied = self.secure(proxy.tunnel(to).boxed(), deadline);
-        let connected = with_fallback(proxied, REACH_MAX.min(self.limit / 2), direct).await;
+        let fallback_delay = tokio::time::sleep(REACH_MAX.min(self.limit / 2));
+        let connected = if proxy.is_preferred {
+            with_fallback(proxied, fallback_delay, direct).await
+        } else {
+            let head_start = async {
+                tokio::time::sleep(DIRECT_HEAD_START).await;
+                if is_reached.load(Ordering::Relaxed) {
+                    fallback_delay.await;
+                }
+            };
+            with_fallback(direct, head_start, proxied).await.map_err(|(direct, proxied)| (proxied, direct))
+        };
         connected.map_err(|(proxied, direct)| proxy.unreachable(&*proxied.0, &*direct.0))
     }
 

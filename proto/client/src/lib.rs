@@ -14,7 +14,7 @@
 //!     ..ClientConfig::new(endpoints)
 //! })
 //! .await?;
-//! let request = v1::GetRequest { environment: "production".into(), path: "db/password".into(), version: 0 };
+//! let request = v1::GetRequest { environment: "production".into(), path: "db/password".into(), ..Default::default() };
 //! let answer = client.secrets().get(request).await?;
 //! # let _ = answer; Ok(())
 //! # }
@@ -42,6 +42,7 @@ mod words;
 
 pub use proto::{Timeline, v1};
 pub use proto_cloud::{Cloud, IdentityError};
+pub use proxy::has_fallback_proxy;
 
 pub use crate::{
     client::{Client, Credentials, EditObserver, Service},

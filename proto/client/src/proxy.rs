@@ -1,9 +1,9 @@
 //! Connections through the forward proxy that `HTTPS_PROXY` names.
 //!
-//! Many machines set the variable for the internet, and their proxy cannot reach the cluster. So a direct connection is the fallback. TLS
-//! runs from the client to the node on both routes.
+//! Many machines set the variable only for the internet, and their tokens may be bound to their own address. So the proxy is the fallback,
+//! unless `HOLDFAST_PROXY` names it. TLS runs from the client to the node on both routes.
 
-use std::{error::Error, pin::pin, time::Duration};
+use std::{error::Error, pin::pin};
 
 use futures::future::{Either, select};
 use hyper_util::client::{
@@ -21,15 +21,15 @@ use crate::{config::is_loopback, names::Names, words};
 pub(crate) struct Proxy {
     intercept: Intercept,
     connector: HttpConnector<Names>,
+    /// Whether it is tried before a direct connection.
+    pub(crate) is_preferred: bool,
 }
 
 impl Proxy {
     /// `None` if `node` is reached directly. `connector` connects to the proxy.
     pub(crate) fn from_environment(node: &Uri, connector: HttpConnector<Names>) -> Option<Proxy> {
-        let variable = |names: [&str; 2]| names.into_iter().flat_map(std::env::var).find(|value| !value.trim().is_empty());
-        let proxy = variable(["https_proxy", "HTTPS_PROXY"])?;
-        let exceptions = variable(["no_proxy", "NO_PROXY"]).unwrap_or_default();
-        Some(Proxy { intercept: choose(node, &proxy, &exceptions)?, connector })
+        let (intercept, is_preferred) = configured(node)?;
+        Some(Proxy { intercept, connector, is_preferred })
     }
 
     /// Opens a tunnel to `node` with `CONNECT`.
@@ -48,21 +48,39 @@ impl Proxy {
     pub(crate) fn unreachable(&self, proxied: &dyn Error, direct: &dyn Error) -> BoxError {
         let host = self.intercept.uri().host().unwrap_or_default();
         let (proxied, direct) = (words::of(proxied, ""), words::of(direct, ""));
-        format!("{} ({host}): {proxied}; directly: {direct}", words::THROUGH_PROXY).into()
+        let variable = if self.is_preferred { "HOLDFAST_PROXY" } else { "HTTPS_PROXY" };
+        format!("{} {variable} ({host}): {proxied}; directly: {direct}", words::THROUGH_PROXY).into()
     }
 }
 
-/// The first success, or both errors. `fallback` starts when `preferred` has failed, or has taken `head_start`.
+/// The proxy for `node`, and whether it is preferred.
+fn configured(node: &Uri) -> Option<(Intercept, bool)> {
+    let variable = |names: &[&str]| names.iter().flat_map(std::env::var).find(|value| !value.trim().is_empty());
+    let exceptions = variable(&["no_proxy", "NO_PROXY"]).unwrap_or_default();
+    let intercept = choose(node, &variable(&["HOLDFAST_PROXY", "https_proxy", "HTTPS_PROXY"])?, &exceptions)?;
+    Some((intercept, variable(&["HOLDFAST_PROXY"]).is_some()))
+}
+
+/// Whether `HTTPS_PROXY` applies to this address, but only if a direct connection fails.
+#[must_use]
+pub fn has_fallback_proxy(address: &str) -> bool {
+    address.parse().ok().and_then(|node| configured(&node)).is_some_and(|(_, is_preferred)| !is_preferred)
+}
+
+/// The first success, or both errors. `fallback` starts when `preferred` has failed, or `head_start` has ended.
 pub(crate) async fn with_fallback<T, E>(
     preferred: impl Future<Output = Result<T, E>>,
-    head_start: Duration,
+    head_start: impl Future<Output = ()>,
     fallback: impl Future<Output = Result<T, E>>,
 ) -> Result<T, (E, E)> {
     let (mut preferred, fallback) = (pin!(preferred), pin!(fallback));
-    let early = tokio::time::timeout(head_start, preferred.as_mut()).await;
+    let early = tokio::select! {
+        result = preferred.as_mut() => Some(result),
+        () = head_start => None,
+    };
     let first = match early {
-        Ok(result) => Either::Left((result, fallback)),
-        Err(_) => select(preferred, fallback).await,
+        Some(result) => Either::Left((result, fallback)),
+        None => select(preferred, fallback).await,
     };
     match first {
         Either::Left((Ok(value), _)) | Either::Right((Ok(value), _)) => Ok(value),

@@ -5,7 +5,7 @@ use std::error::Error;
 use crate::config::chain;
 
 /// Begins the message of a failure with two causes, which are in plain words already.
-pub(crate) const THROUGH_PROXY: &str = "through the proxy in HTTPS_PROXY";
+pub(crate) const THROUGH_PROXY: &str = "through the proxy in";
 
 /// What is said of a cause whose text holds one of these pieces, in lower case; the first that fits.
 const CAUSES: [(&[&str], &str); 18] = [
