@@ -4,6 +4,11 @@
 #[path = "../../../proto/client/examples/guide.rs"]
 mod guide;
 
+/// The example of 0.3.0 and 0.4.0, unchanged. It stops compiling if a type that it builds as a complete literal gains a field.
+#[allow(dead_code, reason = "`main` belongs to the example")]
+#[path = "../../../ops/released/rust/guide.rs"]
+mod released_guide;
+
 use crate::command_line::Desk;
 
 #[test]
@@ -15,6 +20,13 @@ fn every_block_of_the_guide_is_a_part_of_the_example() {
     for block in blocks {
         assert!(source.contains(block), "{block}");
     }
+}
+
+#[test]
+fn the_example_builds_no_message_as_a_complete_literal() {
+    let source = include_str!("../../../proto/client/examples/guide.rs");
+    let is_literal = |rest: &&str| rest.trim_start_matches(char::is_alphanumeric).starts_with(" {");
+    assert_eq!(source.split("v1::").filter(is_literal).count(), source.matches("..Default::default()").count());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,6 +4,8 @@
 //! cargo run -p proto-client --example guide -- https://127.0.0.1:7101 dev/ca.pem ROLE_ID SECRET_ID_FILE
 //! ```
 
+#![allow(clippy::needless_update, reason = "messages gain fields")]
+
 use std::{env, fs, io::Write, time::Duration};
 
 use futures::StreamExt;
@@ -50,12 +52,12 @@ async fn connect(addresses: &str, ca_file: &str) -> Result<Client, Error> {
 
 async fn log_in(client: &Client, role_id: String, secret_id_file: &str) -> Result<Client, Error> {
     let secret_id = fs::read_to_string(secret_id_file)?.trim().to_owned();
-    let login = client.login().machine(v1::LoginMachineRequest { role_id, secret_id }).await?;
+    let login = client.login().machine(v1::LoginMachineRequest { role_id, secret_id, ..Default::default() }).await?;
     Ok(client.with_token(&Token::parse(login.token)?)?)
 }
 
 async fn read(client: &Client, path: &str) -> Result<Option<v1::GetResponse>, ClientError> {
-    let request = v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), version: 0 };
+    let request = v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), ..Default::default() };
     match client.secrets().get(request).await {
         Err(error) if error.code == Code::NotFound => Ok(None),
         answer => answer.map(Some),
@@ -73,12 +75,14 @@ fn field<'a>(found: &'a v1::GetResponse, name: &str) -> Option<&'a str> {
 async fn write(client: &Client, path: &str, if_version: Option<u64>) -> Result<v1::PutResponse, ClientError> {
     let fields = [("user", r#""orders""#), ("port", "5432")];
     let json = fields.into_iter().map(|(name, json)| (name.to_owned(), json.to_owned())).collect();
+    let value = v1::value::Kind::Fields(v1::Fields { json, ..Default::default() });
+    let expect = if_version.map(v1::expectation::Kind::Version);
     let request = v1::PutRequest {
         environment: ENVIRONMENT.into(),
         path: path.into(),
-        value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json })) }),
-        expect: if_version.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
-        metadata: None,
+        value: Some(v1::Value { kind: Some(value), ..Default::default() }),
+        expect: expect.map(|kind| v1::Expectation { kind: Some(kind), ..Default::default() }),
+        ..Default::default()
     };
     match client.secrets().put(request.clone()).await {
         // The write may have happened. With the same request id it happens at most once.
@@ -89,7 +93,8 @@ async fn write(client: &Client, path: &str, if_version: Option<u64>) -> Result<v
 
 async fn next_change(client: &Client, prefix: &str, mut after_index: u64) -> Result<v1::WatchEvent, ClientError> {
     loop {
-        let request = v1::WatchRequest { environment: ENVIRONMENT.into(), prefix: prefix.into(), after_index };
+        let request =
+            v1::WatchRequest { environment: ENVIRONMENT.into(), prefix: prefix.into(), after_index, ..Default::default() };
         let mut events = client.secrets().watch(request).await?;
         while let Some(event) = events.next().await {
             match event {
