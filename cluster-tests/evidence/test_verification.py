@@ -101,21 +101,26 @@ class Recounts(Case):
             (report["generator"], report["format"]),
             "update RELEASE and REPORT_FORMAT in verify-audit.py",
         )
-        verify = f"{VERIFIERS[1]} --keys keys --report report"
         later, unknown = {"generator": "holdfast 10.0.0"}, {"framework": {**report["framework"], "id": "iso27001"}}
-        for code, words, content in [
-            (0, "", report | later),
-            (1, "not the built-in ones", report | unknown),
-            (1, "differs from its proof", report | later | unknown | {"evidence": {"2": report["evidence"]["1"]}}),
-            (3, "newer than this verifier", report | later | unknown),
-            (3, "newer than this verifier", {"format": report["format"] + 1}),
+        for verdict, words, content in [
+            (": valid", "", report | later),
+            ("INVALID", "not the built-in ones", report | unknown),
+            ("INVALID", "differs from its proof", report | later | unknown | {"evidence": {"2": report["evidence"]["1"]}}),
+            ("NOT VERIFIED", "newer than this verifier", report | later | unknown),
+            ("NOT VERIFIED", "newer than this verifier", {"format": report["format"] + 1}),
         ]:
             self.write("report/report.json", json.dumps(content))
             self.record_again()
-            done = self.fails(code, words, verify)
-            self.assertEqual(("valid" in done.stdout, "INVALID" in done.stderr), (code == 0, code == 1))
-        self.fails(1, "INVALID", f"{verify} --proof keys")
-        self.fails(1, "INVALID: report.json was changed", f"echo >> report/report.json; {verify}")
+            for verifier, code in zip(VERIFIERS, (8, 1), strict=True):
+                done = self.fails(code if words else 0, words, f"{verifier} --keys keys --report report")
+                said = done.stdout + done.stderr
+                self.assertEqual([one for one in (": valid", "INVALID", "NOT VERIFIED") if one in said], [verdict])
+        self.sh("echo >> report/report.json")
+        self.both_say("report.json was changed")
+
+    def test_a_report_can_have_the_controls_that_the_verifiers_of_0_3_0_know(self):
+        self.assertEqual(self.report("--controls-of 0.3.0")["controls_digest"][:16], "323ea3a8a21941b1")
+        self.both_say("", codes=(0, 0))
 
     def both_say(self, words, codes=(8, 1)):
         for verifier, code in zip(VERIFIERS, codes, strict=True):

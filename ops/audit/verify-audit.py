@@ -12,7 +12,7 @@ The files must not contradict each other, and a report must be linked to each --
 A report with custom controls needs --controls DIGEST. Only `holdfast audit verify` recomputes counts and pages.
 Without --keys, a proof or report is checked with the keys inside it. That finds damage, but does not show who signed.
 --bundle also needs verify-journal.py, which checks the hash chain.
-Exit codes: 0 valid, 1 invalid, 2 wrong usage, 3 not verified because a report is newer than this verifier.
+Exit codes: 0 valid, 1 invalid or newer than this verifier, 2 wrong usage.
 """
 
 from __future__ import annotations
@@ -827,7 +827,7 @@ def main() -> int:
         print("warning: the files are not linked, so they could be of different histories", file=sys.stderr)
     if not keys:
         print("warning: the keys came from the same files, which anyone can create; give --keys", file=sys.stderr)
-    return 3 if any(isinstance(claim, NewerReportError) for claim in reports.values()) else 0
+    return 1 if any(isinstance(claim, NewerReportError) for claim in reports.values()) else 0
 
 
 if __name__ == "__main__":

@@ -31,7 +31,7 @@ use crate::{
     output::time,
     settings::Session,
 };
-use catalog::Catalog;
+use catalog::{Catalog, Release};
 use counts::Counts;
 use folder::Folder;
 use render::Templates;
@@ -64,6 +64,9 @@ pub(crate) struct Report {
     /// A folder with your own controls.toml, report.html or README.txt, which replace the built-in ones.
     #[arg(long, value_name = "DIR")]
     template: Option<PathBuf>,
+    /// Use the controls of this earlier release, so that its verifiers accept the report.
+    #[arg(long, value_name = "RELEASE", conflicts_with = "template")]
+    controls_of: Option<Release>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -96,7 +99,8 @@ impl Report {
             return Err(Failure::usage("cannot report on this period", why, "give a period such as --since 365d"));
         }
         let templates = Templates::load(self.template.as_deref())?;
-        let catalog = Catalog::parse(&templates.controls, self.framework.word())?;
+        let controls = self.controls_of.map_or(templates.controls.as_str(), |release| release.controls());
+        let catalog = Catalog::parse(controls, self.framework.word())?;
         let mut folder = Folder::new(&self.out)?;
         let client = session.client().await?;
         let checkpoint = checkpoint::create(session, &client).await?;

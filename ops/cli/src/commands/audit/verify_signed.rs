@@ -219,13 +219,18 @@ fn read_keys(path: &Path) -> Result<KeyFile, Failure> {
 fn conclude(session: &Session, findings: &Findings, keys: Option<&KeyFile>) -> Result<(), Failure> {
     let Findings { results, history, ends } = findings;
     let is_linked = history.contradiction.is_none() && history.are_linked(ends.iter().copied());
+    let is_newer = |why: &str| why.starts_with(folder::NEWER);
     let shown = |(path, result): &(PathBuf, Result<Proven, String>)| {
         let mut document = result.as_ref().map_or_else(|why| json!({ "error": why }), |proven| proven.document.clone());
         document["file"] = path.display().to_string().into();
         document["valid"] = result.is_ok().into();
+        if result.as_ref().is_err_and(|why| is_newer(why)) {
+            document["newer"] = true.into();
+        }
         document
     };
-    let failed = results.iter().find_map(|(path, result)| Some((path, result.as_ref().err()?)));
+    let failed =
+        results.iter().filter_map(|(path, result)| Some((path, result.as_ref().err()?))).min_by_key(|(_, why)| is_newer(why));
     let files: Vec<Value> = results.iter().map(shown).collect();
     let fingerprint = keys.map(KeyFile::fingerprint);
     let document = json!({
@@ -237,14 +242,21 @@ fn conclude(session: &Session, findings: &Findings, keys: Option<&KeyFile>) -> R
     });
     session.out.show(&document, |out| {
         results.iter().try_for_each(|(path, result)| {
-            let verdict =
-                result.as_ref().map_or_else(|why| format!("INVALID: {why}"), |proven| format!("valid: {}", proven.claim));
+            let verdict = match result {
+                Ok(proven) => format!("valid: {}", proven.claim),
+                Err(why) if is_newer(why) => format!("NOT VERIFIED: {why}"),
+                Err(why) => format!("INVALID: {why}"),
+            };
             writeln!(out, "{}", harmless(&format!("{}: {verdict}", path.display())))
         })
     })?;
     if let Some((path, why)) = failed {
-        let failure = Failure::new(Exit::Integrity, harmless(&format!("{} failed verification", path.display())), harmless(why));
-        return Err(failure.next("do not rely on it; keep it, and ask for a new copy"));
+        let (what, next) = if is_newer(why) {
+            ("was not verified", "verify it with a newer release of Holdfast, not with the script in its folder")
+        } else {
+            ("failed verification", "do not rely on it; keep it, and ask for a new copy")
+        };
+        return Err(Failure::new(Exit::Integrity, harmless(&format!("{} {what}", path.display())), harmless(why)).next(next));
     }
     if !is_linked {
         session

@@ -25,6 +25,21 @@ const CHECKS: [&str; 12] = [
     super::approvals::CHECK,
 ];
 
+/// A release with other built-in controls than today's.
+#[derive(Clone, Copy, clap::ValueEnum)]
+pub(super) enum Release {
+    #[value(name = "0.3.0")]
+    V0_3,
+}
+
+impl Release {
+    pub(super) fn controls(self) -> &'static str {
+        match self {
+            Release::V0_3 => include_str!("../../../../report/released/controls-0.3.0.toml"),
+        }
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {

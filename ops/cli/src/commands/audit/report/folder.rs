@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use super::{
     catalog::{self, Catalog},
+    model::FORMAT,
     render::Templates,
 };
 use crate::{
@@ -30,6 +31,9 @@ pub(super) const KEYS: &str = "keys.txt";
 pub(super) const REPORT: &str = "report.json";
 pub(super) const SEAL: &str = "report.tlog-proof";
 pub(super) const LINK: &str = "report.consistency-proof";
+/// Begins the reason why a report is not verified, although nothing that this release can check is wrong. Its author may have lied about
+/// the release, so it must not pass.
+pub(crate) const NEWER: &str = "the report is newer than this verifier";
 const MANIFEST: &str = "SHA256SUMS";
 /// The number of the operation `audit.report`.
 const AUDIT_REPORT: u64 = 525;
@@ -129,8 +133,10 @@ fn verify_files(
     let manifest = String::from_utf8_lossy(&manifest);
     let listed = verify_manifest(path, &manifest)?;
     let report: Value = serde_json::from_slice(&read(REPORT)?).unwrap_or_default();
-    let records = report["evidence"].as_object().filter(|_| listed.contains_key(REPORT));
-    let records = records.ok_or_else(|| format!("{REPORT} is not the report of this folder"))?;
+    let (newer_format, no_records) = (report["format"].as_u64().filter(|format| *format > FORMAT), serde_json::Map::new());
+    let records = if newer_format.is_some() { Some(&no_records) } else { report["evidence"].as_object() };
+    let records =
+        records.filter(|_| listed.contains_key(REPORT)).ok_or_else(|| format!("{REPORT} is not the report of this folder"))?;
     let checkpoint = text_of(&read(CHECKPOINT)?).and_then(|text| evidence::checkpoint(&text, &keys));
     let (head, checkpoint) = checkpoint.map_err(|why| format!("{CHECKPOINT}: {why}"))?;
     for (seq, record) in records {
@@ -150,16 +156,30 @@ fn verify_files(
         return Err(format!("{SEAL} is not shown to continue the log of {CHECKPOINT}"));
     }
     history.add_checkpoint(path, &head);
+    if let Some(format) = newer_format {
+        return Err(format!("{NEWER}: it has format {format}, and the newest known one is {FORMAT}"));
+    }
     if report["checkpoint"]["root"] != checkpoint.document["checkpoint"]["root"] {
         return Err(format!("{REPORT} is not for {CHECKPOINT}"));
     }
-    let records: BTreeMap<u64, Value> =
-        records.values().filter_map(|record| Some((record["seq"].as_u64()?, record.clone()))).collect();
+    let records = records.values().filter_map(|record| Some((record["seq"].as_u64()?, record.clone()))).collect();
     let catalog = Catalog::of_report(&report).ok_or_else(|| format!("the controls in {REPORT} are malformed"))?;
+    let verified = VerifiedReport { head, unlinked, content: report, catalog, records };
+    let proven = verify_presentation(&verified, controls, &listed, (&seal, &checkpoint))?;
+    Ok((verified, proven))
+}
+
+/// Checks the controls and the page of a report whose files and proofs are valid.
+fn verify_presentation(
+    VerifiedReport { content: report, catalog, records, .. }: &VerifiedReport,
+    controls: Option<&str>,
+    listed: &BTreeMap<&str, &str>,
+    (seal, checkpoint): (&Value, &Proven),
+) -> Result<Proven, String> {
     let digest = catalog.digest(&report["format"]);
-    verify_controls(&digest, controls)?;
-    let is_rendered = verify_layout(&report, &listed)?;
-    let claim = describe(&seal, listed.len(), records.len(), is_rendered);
+    verify_controls(&digest, controls, &report["generator"])?;
+    let is_rendered = verify_layout(report, listed)?;
+    let claim = describe(seal, listed.len(), records.len(), is_rendered);
     let document = json!({
         "kind": "report",
         "files": listed.len(),
@@ -169,7 +189,7 @@ fn verify_files(
         "controls_digest": digest,
         "page_verified": is_rendered,
     });
-    Ok((VerifiedReport { head, unlinked, content: report, catalog, records }, Proven { claim, document }))
+    Ok(Proven { claim, document })
 }
 
 fn describe(seal: &Value, files: usize, records: usize, is_rendered: bool) -> String {
@@ -207,10 +227,16 @@ fn verify_manifest<'a>(folder: &Path, manifest: &'a str) -> Result<BTreeMap<&'a 
 }
 
 /// An edited filter would hide records, so the auditor decides which controls are acceptable.
-fn verify_controls(digest: &str, expected: Option<&str>) -> Result<(), String> {
+fn verify_controls(digest: &str, expected: Option<&str>, generator: &Value) -> Result<(), String> {
+    let numbers =
+        |release: &str| release.split(['.', '-', '+']).take(3).map(|part| part.parse().ok()).collect::<Option<Vec<u64>>>();
+    let release = generator.as_str().and_then(|text| text.strip_prefix("holdfast ")).unwrap_or_default();
     match expected {
         Some(expected) if expected != digest => {
             Err(format!("its controls have the digest {digest}, not the one given with --controls"))
+        }
+        None if !catalog::is_built_in(digest) && numbers(release) > numbers(env!("CARGO_PKG_VERSION")) => {
+            Err(format!("{NEWER}: it says that holdfast {release} wrote it, and its controls are unknown"))
         }
         None if !catalog::is_built_in(digest) => Err(format!(
             "its controls are not the built-in ones of this or an earlier release; if you have reviewed and accept its questions and \
