@@ -184,3 +184,8 @@ def test_a_simulation_judges_the_requests_of_someone_who_has_logged_out(company)
     answer = company.json(ADMIN, "echo 'rules: []' | holdfast policy simulate ledger - --last 50")
     denied = [answer["display_names"].get(change["actor"]) for change in answer["changes"] if change["would_be"] == "denied"]
     assert f"{leaver.email} (ldap)" in denied
+
+
+@pytest.mark.parametrize("command", ["lease list", "lease revoke --yes"])
+def test_a_principal_that_never_logged_in_has_no_leases(company, command):
+    assert "ci/new is unknown" in output(company, f"{command} -e production --principal ci/new", 0)

@@ -117,7 +117,7 @@ impl LeasesService {
         let logins = match message.principal.as_str() {
             "" => None,
             name if people::may_look_up(state, &caller.asking(&done.view, token), name) => {
-                Some(people::logins(&self.0, &caller, state, name, Reach::Disk).await?)
+                Some(self.holders_named(&caller, state, name).await?)
             }
             name => Some(people::literal(&caller, name)?),
         };
@@ -175,6 +175,17 @@ impl LeasesService {
         Ok(ended)
     }
 
+    /// The logins that a name means. An unknown person is an error, but a clean-up job may name a principal that has never logged in.
+    async fn holders_named(&self, caller: &Caller, state: &node_domain::State, name: &str) -> Result<people::Logins, Rejection> {
+        match people::logins(&self.0, caller, state, name, Reach::Disk).await {
+            Err(Rejection::NotFound { .. }) if name.contains('/') && PrincipalName::parse(name).is_ok() => {
+                caller.warn(format!("the principal {name} is unknown, so it has no leases"));
+                people::literal(caller, name)
+            }
+            found => found,
+        }
+    }
+
     /// The commands of a request, at least one: for a person, one for each login that has leases.
     async fn revocations(&self, caller: &Caller, message: &v1::RevokeLeasesRequest) -> Vec<Result<Command, Rejection>> {
         let literal = match which(message, &message.principal) {
@@ -188,7 +199,7 @@ impl LeasesService {
         if view.state.has_answered(&caller.ask) {
             return vec![Ok(literal)];
         }
-        let logins = match people::logins(&self.0, caller, &view.state, &message.principal, Reach::Disk).await {
+        let logins = match self.holders_named(caller, &view.state, &message.principal).await {
             Ok(logins) => logins,
             Err(why) => return vec![Err(people::unless_denied(&self.0, caller, &literal, why))],
         };
