@@ -84,6 +84,17 @@ class Masking(PipelineCase):
                     self.assertEqual((self.read("file"), "masking replaced" in said), (content, is_reported), said)
                     self.assertNotIn("154329", said)
 
+    def test_a_secret_that_reaches_a_compressor_is_reported(self):
+        self.put("db", {"port": 5432})
+        for text, is_reported in [("5432", True), ("543", False)]:
+            said = self.job(f"{RUN} --quiet -- printf {text} | gzip > file.gz && gunzip -f file.gz").stderr
+            self.assertEqual((self.read("file"), "archived unmasked" in said), (text, is_reported))
+
+    def test_a_compressor_gets_what_a_background_process_writes_later(self):
+        self.put("db", {"port": 5432})
+        done = self.job(f"{RUN} -- sh -c '(sleep 2; echo late) 2> /dev/null & echo early' | gzip | zcat")
+        self.assertEqual(done.stdout, "early\nlate\n")
+
     def test_the_command_fails_if_default_masking_changed_what_a_program_loads(self):
         self.put("db", {"port": 5432})
         for command in [RUN, PIPELINE]:

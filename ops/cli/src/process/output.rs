@@ -22,6 +22,8 @@ use crate::{
 };
 
 const STDOUT: &str = "standard output";
+/// Standard output that is only searched for secrets, and passed on unchanged.
+const ARCHIVED: &str = "archived output";
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// A daemon that the program left behind keeps the pipes open. Its output is passed on for this long after the program's exit.
@@ -33,7 +35,7 @@ const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 500_000_000 };
 /// The threads that copy a program's output.
 pub(super) struct MaskedOutput {
     mask: Mask,
-    /// Each returns the name of its stream if it replaced something.
+    /// Each returns the name of its stream if it found a secret.
     threads: Vec<JoinHandle<Option<&'static str>>>,
     exited: Arc<OnceLock<Instant>>,
 }
@@ -56,6 +58,7 @@ impl MaskedOutput {
             && let Some(archiver) = data_pipe::archiver()
         {
             mask.out.note(&format!("standard output goes to {archiver}, so it is not masked; add --mask if it is a log"));
+            command.stdout(output.pipe_to(stdout, ARCHIVED)?);
         } else {
             command.stdout(output.pipe_to(stdout, STDOUT)?);
         }
@@ -69,7 +72,7 @@ impl MaskedOutput {
         self.threads.push(thread::Builder::new().spawn(move || {
             let mut masker = Masker::default();
             // After an error the pipe is closed, so the program learns that its output goes nowhere.
-            let _ = copy(from, &to, &mut masker, &mask, &exited);
+            let _ = copy(from, (&to, name != ARCHIVED), &mut masker, &mask, &exited);
             masker.has_replaced().then_some(name)
         })?);
         Ok(writer)
@@ -81,7 +84,12 @@ impl MaskedOutput {
         self.exited.get_or_init(Instant::now);
         let MaskedOutput { mask, threads, .. } = self;
         let join = move || {
-            let changed: Vec<_> = threads.into_iter().filter_map(|thread| thread.join().ok().flatten()).collect();
+            let found = threads.into_iter().filter_map(|thread| thread.join().ok().flatten());
+            let (archived, changed): (Vec<_>, Vec<_>) = found.partition(|name| *name == ARCHIVED);
+            if !archived.is_empty() {
+                mask.out
+                    .warn("secret values were archived unmasked; add --mask if that output is a log, or --no-mask if it is data");
+            }
             if mask.scope == Scope::Logs
                 && changed.contains(&STDOUT)
                 && let Some(consumer) = data_pipe::consumer()
@@ -101,11 +109,18 @@ impl MaskedOutput {
     }
 }
 
-fn copy(mut from: PipeReader, to: &File, masker: &mut Masker, mask: &Mask, exited: &OnceLock<Instant>) -> io::Result<()> {
+fn copy(
+    mut from: PipeReader,
+    (to, is_masked): (&File, bool),
+    masker: &mut Masker,
+    mask: &Mask,
+    exited: &OnceLock<Instant>,
+) -> io::Result<()> {
     let (mut chunk, mut masked) = (vec![0; CHUNK_BYTES], Vec::new());
     let mut bytes_after_exit = 0;
     loop {
-        let is_late = exited.get().is_some_and(|at| at.elapsed() >= LINGER);
+        // An archive gets everything, as it would without this process in between.
+        let is_late = is_masked && exited.get().is_some_and(|at| at.elapsed() >= LINGER);
         let is_ready = wait(&from, PollFlags::IN, if is_late { Timespec::default() } else { POLL_INTERVAL })?;
         if is_late && (!is_ready || bytes_after_exit >= PIPE_BYTES_MAX) {
             break;
@@ -117,12 +132,12 @@ fn copy(mut from: PipeReader, to: &File, masker: &mut Masker, mask: &Mask, exite
             }
             bytes_after_exit += exited.get().map_or(0, |_| count);
             masker.push(&mask.patterns(), &chunk[..count], &mut masked);
-            write_all(to, &masked)?;
+            write_all(to, if is_masked { &masked } else { &chunk[..count] })?;
             masked.clear();
         }
     }
     masker.finish(&mask.patterns(), &mut masked);
-    write_all(to, &masked)
+    if is_masked { write_all(to, &masked) } else { Ok(()) }
 }
 
 /// Also writes to a descriptor that its other user has made non-blocking, as Node.js does.
