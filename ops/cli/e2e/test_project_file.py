@@ -79,3 +79,31 @@ class ProjectFile(Case):
         self.sh("mv .holdfast.toml elsewhere && ln -s elsewhere .holdfast.toml && holdfast init --overwrite")
         self.assertEqual(self.read("elsewhere"), written)
         self.assertIn('environment = "development"', self.read(".holdfast.toml"))
+
+    def test_init_accepts_the_file_of_0_4_0_and_writes_no_setting_that_it_would_refuse(self):
+        earlier = self.read(".holdfast.toml").replace(" (version 1)", "")
+        self.assertNotIn("version", earlier)
+        self.write(".holdfast.toml", earlier)
+        self.sh("holdfast init -e staging --prefix $APP")
+        self.assertEqual(self.read(".holdfast.toml"), earlier)
+
+    def test_a_newer_version_is_named_before_its_unknown_settings(self):
+        self.write(".holdfast.toml", 'folder = "a"\nversion = 2\n')
+        self.fails(2, "upgrade holdfast", "holdfast ls")
+
+    def test_in_another_environment_a_file_without_a_version_gives_the_names_of_both_releases(self):
+        self.put("shop/key", "wanted", "production")
+        self.put("payroll/key", "unrelated", "production")
+        self.write("dev.env", "APP_DEBUG=wanted\nNAMED=holdfast:///$APP/shop/key")
+        file = 'environment = "staging"\nprefixes = ["$APP/shop/"]\nenv_files = ["dev.env"]\n'
+        full = f"{self.app.upper().replace('-', '_')}_SHOP_KEY"
+        for version, names in [("", {"KEY", "NAMED", full}), ("version = 1\n", {"KEY", "NAMED", "APP_DEBUG"})]:
+            self.write(".holdfast.toml", version + file)
+            done = self.attempt("holdfast run -e production -- env")
+            self.assertEqual({line.split("=")[0] for line in done.stdout.split() if line.endswith("=wanted")}, names)
+            self.assertNotIn("unrelated", done.stdout)
+            self.assertEqual("warning" in done.stderr, not version)
+
+    def test_a_folder_of_another_environment_gets_no_further_names(self):
+        self.write(".holdfast.toml", 'environment = "staging"\nprefixes = ["staging:$APP/"]\n')
+        self.assertNotIn("_KEY=staging", self.sh("holdfast run -e production -- env"))

@@ -28,6 +28,12 @@ class ScheduleUpdates(CommandCase):
         unset = self.json("holdfast rotate schedule db/app --every weekly --unset window,time-zone")
         self.assert_includes(unset, {"window": None, "time_zone": "", "connection": "crm", "second_user": "green"})
 
+    def test_the_spelling_of_0_3_0_names_the_options_that_it_no_longer_removes(self):
+        for flags in ("--every daily", "--every weekly", "--every weekly --window sat", "--every daily --window sat"):
+            self.assertNotIn("omitted", self.attempt(f"holdfast rotate schedule db/app --connection crm {flags}").stderr)
+        self.fails(0, "add --unset window;", "holdfast rotate schedule db/app --every weekly -q")
+        self.assertNotIn("omitted", self.sh("holdfast rotate schedule update db/app --every daily 2>&1"))
+
     def test_a_more_specific_schedule_has_to_decide_about_the_connection(self):
         self.sh("holdfast rotate schedule db/ --every monthly --connection crm")
         for _ in range(2):

@@ -117,6 +117,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
         line.tree = command();
         line.tree.try_get_matches_from_mut(&line.arguments)
     });
+    let is_released_spelling = parsed.is_ok();
     let matches = match parsed {
         Ok(matches) => matches,
         Err(error) => {
@@ -127,10 +128,13 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
     let invocation = Invocation::of(&line.tree, &matches);
     invocation.check(&line.arguments, || named_part(&line.arguments))?;
     let noun = matches.subcommand_name().unwrap_or_default().to_owned();
-    let command = match edits::Update::of(&invocation.path, invocation.command, invocation.matches) {
+    let mut command = match edits::Update::of(&invocation.path, invocation.command, invocation.matches) {
         Some(update) => Command::Update(Box::new(update)),
         None => Command::from_arg_matches(&matches)?,
     };
+    if let Command::Rotate(commands::rotate::Command::Schedule(put)) = &mut command {
+        put.has_no_verb = is_released_spelling;
+    }
     let (globals, edit_mode) = (Globals::from_arg_matches(&matches)?, edits::mode(invocation.command, invocation.matches));
     Ok((Cli { globals, command, has_environment_flag: invocation.has_global("env"), entry: line.entry, edit_mode }, noun))
 }
@@ -188,7 +192,9 @@ fn in_plain_words(text: String) -> String {
 /// Does what the command line asks for; `noun` is what it is about.
 pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
     let mut session = session(&cli)?;
-    session.out.edits = cli.edit_mode.map(|mode| output::edits::EditLog::new(mode, session.yes, commands::is_confirmed).into());
+    // Some CI runners give their jobs a terminal, at which nobody answers.
+    let is_unattended = session.yes || crate::settings::is_ci();
+    session.out.edits = cli.edit_mode.map(|mode| output::edits::EditLog::new(mode, is_unattended, commands::is_confirmed).into());
     let done = commands::dispatch(cli.command, &session, manual_command).await;
     let done = done.map_err(|failure| session.out.edits.as_ref().and_then(|log| log.declined()).unwrap_or(failure));
     if done.is_ok() && cli.has_environment_flag && !session.has_used_environment() {

@@ -12,6 +12,7 @@ mod profile;
 mod project_file;
 mod remembered;
 mod resolve;
+pub(crate) mod session_paths;
 #[cfg(test)]
 mod tests;
 mod timelines;
@@ -30,7 +31,7 @@ pub(crate) use self::{
     connection::{Connection, cache_home, state_home},
     credentials::GRANTS_FOLDER,
     globals::Globals,
-    project_file::{PROJECT_FILE, ProjectFile, TemplateConfig},
+    project_file::{PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig},
 };
 use crate::{exit::Failure, output::Output};
 
@@ -50,6 +51,8 @@ pub(crate) struct Session {
     environment: Option<String>,
     project_root: Option<PathBuf>,
     project_environment: Arc<OnceLock<String>>,
+    /// The answer of `is_deployed_checkout`, which must not change while a command runs.
+    is_deployed: Arc<OnceLock<bool>>,
     profile_environment: Option<String>,
     has_used_environment: Arc<AtomicBool>,
     ca_file: Option<PathBuf>,
@@ -75,6 +78,11 @@ pub(crate) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 /// A variable of this process's environment, without quotes around it.
 pub(crate) fn variable(name: &str) -> Option<String> {
     Some(storage_backup::bare_value(&std::env::var(name).ok()?).to_owned())
+}
+
+/// CI services set `CI` to `true`, `1` or their own name.
+pub(crate) fn is_ci() -> bool {
+    std::env::var("CI").is_ok_and(|value| !["", "0", "false", "no", "off"].contains(&value.trim().to_ascii_lowercase().as_str()))
 }
 
 impl Session {

@@ -30,8 +30,19 @@ class DeployedCheckout(Case):
     def test_a_server_of_0_3_0_keeps_the_environment_of_its_profile(self) -> None:
         self.assertEqual(self.delivered("--prefix orders/"), ["DB_URL=production"])
 
-    def test_a_server_of_0_3_0_gets_neither_the_folders_nor_the_env_files_of_developers(self) -> None:
-        self.assertEqual(self.delivered("-e production"), ["ORDERS_DB_URL=production"])
+    def test_a_server_of_either_release_keeps_its_variables_and_gets_no_values_of_developers(self) -> None:
+        self.assertEqual(self.delivered(""), ["ORDERS_DB_URL=production"])
+        self.assertEqual(sorted(self.delivered("-e production")), ["DB_URL=production", "ORDERS_DB_URL=production"])
+
+    def test_a_machine_that_logs_in_is_a_server_and_a_person_is_not(self) -> None:
+        root = f"HOLDFAST_CONFIG={self.cluster.kit}/client.toml holdfast"
+        role_id = self.json(f"{root} machine create $APP --policy $APP")["role_id"]
+        self.sh(f"{root} machine secret-id create $APP --out id && holdfast login --machine {role_id} --secret-id-file id")
+        self.assertEqual(self.delivered("--prefix orders/"), ["DB_URL=production"])
+        self.write("password", "long enough for any rule 42")
+        self.sh(f"{root} user create p$APP --policy $APP --password-file password")
+        self.sh("holdfast login --user p$APP --password-file password")
+        self.assertEqual(self.delivered("--prefix orders/"), ["DB_URL=development"])
 
     def test_a_file_that_0_4_0_wrote_still_applies(self) -> None:
         self.write("checkout/.holdfast.toml", (Path(__file__).parent / "fixtures/project-0.4.0.toml").read_text())

@@ -9,7 +9,7 @@ use super::{folder, may_be_environment};
 use crate::{
     exit::{Exit, Failure},
     secret_path::relative,
-    settings::{PROJECT_FILE, Session},
+    settings::{PROJECT_FILE, PROJECT_HEADER, Session},
 };
 
 const EXAMPLES: &str = r#"Examples:
@@ -57,17 +57,17 @@ impl Init {
         }
         // JSON's strings and lists are valid TOML.
         let listed = if prefixes.is_empty() { String::new() } else { format!("prefixes = {}\n", json!(prefixes)) };
-        let text = format!(
-            "# Holdfast's settings for this repository: see `holdfast init --help`.\nenvironment = \"{environment}\"\n{listed}"
-        );
+        let after_header = format!(": see `holdfast init --help`.\nenvironment = \"{environment}\"\n{listed}");
+        let (text, text_of_0_4) =
+            (format!("{PROJECT_HEADER} (version 1){after_header}"), format!("{PROJECT_HEADER}{after_header}"));
         let path = std::path::absolute(PROJECT_FILE)?;
-        let is_other = || {
-            path.symlink_metadata().is_ok() && !(path.is_file() && std::fs::read(&path).is_ok_and(|old| old == text.as_bytes()))
-        };
-        if !self.overwrite && is_other() {
+        let is_same = path.is_file() && std::fs::read_to_string(&path).is_ok_and(|old| old == text || old == text_of_0_4);
+        if !self.overwrite && !is_same && path.symlink_metadata().is_ok() {
             return Err(Failure::new(Exit::Conflict, what, "it exists already").next("edit it, or replace it with --overwrite"));
         }
-        replace(&path, &text).map_err(|error| Failure::io(what, &error))?;
+        if self.overwrite || !is_same {
+            replace(&path, &text).map_err(|error| Failure::io(what, &error))?;
+        }
         let secrets = if prefixes.is_empty() { "all its secrets".to_owned() } else { prefixes.join(", ") };
         session.out.done(
             &json!({ "file": path.to_string_lossy(), "environment": environment, "prefixes": prefixes }),

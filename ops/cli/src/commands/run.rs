@@ -20,7 +20,7 @@ use crate::{
     masking::Scope,
     output::time,
     process::parse_signal,
-    settings::Session,
+    settings::{Session, is_ci},
 };
 
 const EXAMPLES: &str = "\
@@ -101,7 +101,7 @@ impl Run {
         selected.warnings.iter().for_each(|warning| session.out.warn(warning));
         let launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
         launch::explain(&session.out, &selected.variables);
-        let is_default = !self.no_mask && is_ci(std::env::var("CI").ok().as_deref());
+        let is_default = !self.no_mask && is_ci();
         let masking = if self.mask { Some(Scope::All) } else { is_default.then_some(Scope::Logs) };
         if masking.is_none() && !self.watch {
             // The program takes the place of this one, so that nothing stands between it and its terminal, its signals and its parent.
@@ -128,9 +128,4 @@ impl Run {
             ..selection
         })
     }
-}
-
-/// CI services set `CI` to `true`, `1` or their own name.
-fn is_ci(value: Option<&str>) -> bool {
-    value.is_some_and(|value| !["", "0", "false", "no", "off"].contains(&value.trim().to_ascii_lowercase().as_str()))
 }

@@ -43,6 +43,8 @@ pub(crate) struct Selection {
     /// Variables and folders that may be missing.
     pub(crate) optional: Vec<String>,
     pub(crate) keep_case: bool,
+    /// Each secret of a folder also gets the name of its full path, unless another variable has that name.
+    pub(crate) also_full_paths: bool,
     /// What is odd about the env files.
     pub(crate) warnings: Vec<String>,
 }
@@ -109,6 +111,12 @@ impl Selection {
         Ok(())
     }
 
+    /// Drops the literal values of the env files, and their references to other environments. Returns the names of those variables.
+    pub(crate) fn keep_references_to(&mut self, environment: &str) -> Vec<String> {
+        let fits = |reference: &Reference| reference.environment.as_ref().is_none_or(|named| named == environment);
+        self.assignments.extract_if(.., |line| !line.reference.as_ref().is_some_and(fits)).map(|line| line.name).collect()
+    }
+
     /// The variables that the env files set.
     pub(crate) fn assigned_names(&self) -> impl Iterator<Item = &str> {
         self.assignments.iter().map(|line| line.name.as_str())
@@ -163,14 +171,24 @@ impl Selection {
             selected.warnings.push(sentence);
         }
         let mut variables = Variables::with_case(self.keep_case);
+        let mut by_full_path = Variables::default();
+        // A folder that names its environment must not supply the variables of the command's own.
+        let also_full_paths = self.also_full_paths && prefix.is_none_or(|prefix| !prefix.contains(':'));
+        let wants_full_path = |path: &str| also_full_paths && self.wants(&variables::variable(path));
         let (wanted, others): (Vec<_>, Vec<_>) =
-            paths.iter().partition(|path| self.wants(&variables.name(folder.relative(path))));
+            paths.iter().partition(|path| self.wants(&variables.name(folder.relative(path))) || wants_full_path(path));
         let ids: Vec<_> = wanted.into_iter().map(|path| folder.id(path)).collect();
         let is_optional = |id: &SecretId| !is_required || self.optional.contains(&variables.name(folder.relative(&id.path)));
         let values = reader.values(&ids, is_optional).await?;
         for (id, value) in values {
             variables.add(&id.path, folder.relative(&id.path), &value)?;
+            if also_full_paths {
+                // No program relies on a name that two secrets share.
+                let _ = by_full_path.add(&id.path, &id.path, &value);
+            }
         }
+        by_full_path.overlay(std::mem::take(&mut selected.variables));
+        selected.variables = by_full_path;
         let unread = others.into_iter().map(|path| variables.name(folder.relative(path))).collect();
         selected.required.extend(variables.iter().filter(|_| is_required).map(|(name, _)| (name.to_owned(), precedence)));
         selected.variables.overlay(variables);

@@ -1,6 +1,6 @@
 //! How `run` and `template` get at secrets: with the user's settings, or through the session of the repository that they run in.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use clap::Args;
 use proto_client::Client;
@@ -10,7 +10,8 @@ use crate::{
     delivery::{Reader, Selection, Snapshot, TokenSource, is_protected},
     exit::{Exit, Failure},
     output::time,
-    settings::{PROJECT_FILE, ProjectFile, Session},
+    settings::{PROJECT_FILE, ProjectFile, Session, session_paths},
+    templates::beside,
 };
 
 /// How long the cluster is waited for while there is a cache to fall back on. An election takes about a second.
@@ -32,6 +33,8 @@ pub(crate) struct Access {
     pub(crate) settings: Session,
     pub(crate) client: Client,
     pub(crate) session: Option<DevSession>,
+    /// The project's session has ended, and the user's token would exceed its policies or lack its files.
+    requires_session: bool,
     is_offline: bool,
 }
 
@@ -42,6 +45,9 @@ impl Access {
         let user = if flags.no_session { user.without_project() } else { user.clone() };
         let root = user.project_root().filter(|_| !user.has_token_flag());
         let session = root.map(DevSession::active).transpose()?.flatten();
+        // After the search for a session, which follows a repository that has moved.
+        let root = root.filter(|_| !user.is_deployed_checkout());
+        let has_session = session.is_some();
         let mut why = "no development session is active here".to_owned();
         if let Some(session) = session.filter(|session| !user.names_other_than(&session.record.connection)) {
             let wanted = user.preferring_project()?.environment()?;
@@ -62,28 +68,39 @@ impl Access {
             let next = "run `holdfast session start` in the repository while the cluster is reachable";
             return Err(Failure::new(Exit::Unavailable, "cannot work offline", why).next(next));
         }
-        if root
-            .and_then(|root| ProjectFile::read(root).ok())
-            .is_some_and(|file| !file.policies.is_empty() || !file.template.is_empty())
-        {
+        let file = root.and_then(|root| ProjectFile::read(root).ok());
+        let needing_session = file.filter(|file| !file.policies.is_empty() || !file.template.is_empty());
+        if needing_session.is_some() {
             user.out.warn(&format!(
                 "{why}, so the policies and templates of {PROJECT_FILE} do not apply; `holdfast session start` starts one"
             ));
         }
         // The end of a session must not move a developer's program to the environment of their profile.
-        let user = if root.is_some_and(DevSession::has_ended_in) { user.preferring_project()? } else { user };
+        let has_ended = root.is_some_and(session_paths::has_ended_in);
+        let requires_session = has_ended
+            && !has_session
+            && user.given_environment().is_none()
+            && needing_session.is_some_and(|file| file.version == 0);
+        let user = if has_ended { user.preferring_project()? } else { user };
+        let user = if user.is_deployed_checkout() { user.without_project() } else { user };
         if let Some(file) = user.project_root().and_then(|root| ProjectFile::read(root).ok())
             && user.given_environment().is_none()
             && let Some(used) = user.environment().ok().filter(|used| *used != file.environment)
         {
             user.out.warn(&format!("using the profile's {used}, instead of {} from {PROJECT_FILE}", file.environment));
         }
-        Ok(Access { client: user.client().await?, settings: user, session: None, is_offline: false })
+        Ok(Access { client: user.client().await?, settings: user, session: None, requires_session, is_offline: false })
     }
 
     pub(crate) async fn of(user: &Session, session: DevSession) -> Result<Access, Failure> {
         let settings = session.settings(user)?;
-        Ok(Access { client: settings.client().await?, settings, session: Some(session), is_offline: false })
+        Ok(Access {
+            client: settings.client().await?,
+            settings,
+            session: Some(session),
+            requires_session: false,
+            is_offline: false,
+        })
     }
 
     /// The variables of a program for which the command line names no folder and no env file. `allowed` are those that it permits by name.
@@ -91,7 +108,12 @@ impl Access {
         let Some(root) = self.settings.project_root() else {
             return Ok(Selection { prefixes: vec![None], ..Selection::default() });
         };
-        let selection = Project::load(root)?.selection;
+        if self.requires_session {
+            let why = format!("the policies and templates of {PROJECT_FILE} need one");
+            let next = "run `holdfast session start`, or give -e to use your own token";
+            return Err(Failure::new(Exit::NotAuthenticated, "the development session has ended", why).next(next));
+        }
+        let selection = self.selection_of_project(root)?;
         // Starting a session is consent to how the repository runs its programs, but never to where they send a token.
         let is_unsafe = |name: &&str| is_connection_setting(name) || (self.session.is_none() && is_protected(name));
         let refused: Vec<&str> =
@@ -101,6 +123,36 @@ impl Access {
         }
         let why = format!("its env files set variables that control how programs run or connect: {}", refused.join(", "));
         Err(ProjectFile::invalid(root, why).next(format!("if you trust this repository, give --allow {}", refused.join(","))))
+    }
+
+    /// Without a session, 0.3.0 ignored a file that has no version, and 0.4.0 applied it. So its folders still limit what the program gets,
+    /// under the names of both releases. In another environment, the values of its own must not reach the program.
+    fn selection_of_project(&self, root: &Path) -> Result<Selection, Failure> {
+        let (file, used) = (ProjectFile::read(root)?, self.settings.environment()?);
+        // 0.3.0 needed an environment from elsewhere.
+        let also_full_paths = self.settings.has_unused_legacy_project() && self.settings.without_project().environment().is_ok();
+        if used == file.environment || !also_full_paths {
+            return Ok(Selection { also_full_paths, ..Project::load(root)?.selection });
+        }
+        let mut selection =
+            Selection { prefixes: file.folders(), keep_case: file.keep_case, also_full_paths, ..Selection::default() };
+        let env_files = file.env_files.iter().flatten().map(|name| beside(&root.join(PROJECT_FILE), name));
+        // Developers often do not commit theirs.
+        let (present, missing): (Vec<_>, Vec<_>) = env_files.partition(|path| path.exists());
+        present.iter().try_for_each(|path| selection.add_env_file(path))?;
+        let mut skipped = selection.keep_references_to(&used);
+        skipped.extend(missing.iter().map(|path| path.display().to_string()));
+        let own = &file.environment;
+        if !skipped.is_empty() {
+            let skipped = skipped.join(", ");
+            selection.warnings.push(format!(
+                "not used in {used}, because {PROJECT_FILE} is for {own}: {skipped}. To use them, give --env-file and --prefix"
+            ));
+        }
+        if !file.lists_nothing() {
+            self.settings.out.note(&format!("passing on only what {PROJECT_FILE} lists; --no-project passes on all of {used}"));
+        }
+        Ok(selection)
     }
 
     /// The file of a session's token is not followed: the next session may belong to another cluster.

@@ -36,10 +36,7 @@ impl Project {
         let ttl_ms = file.ttl.as_deref().map_or(Ok(TTL_MS_DEFAULT), parse_ttl).map_err(|why| invalid(format!("ttl: {why}")))?;
         let cache_ttl_ms = file.cache_ttl.as_deref().map_or(Ok(TTL_MS_MAX), time::parse_duration_ms);
         let cache_ttl_ms = cache_ttl_ms.map_err(|why| invalid(format!("cache_ttl: {why}")))?;
-        // An empty list selects nothing; only a file without any list selects the whole environment.
-        let lists_nothing = file.prefixes.is_none() && file.env_files.is_none() && file.template.is_empty();
-        let prefixes = if lists_nothing { vec![None] } else { file.prefixes.into_iter().flatten().map(Some).collect() };
-        let mut selection = Selection { prefixes, keep_case: file.keep_case, ..Selection::default() };
+        let mut selection = Selection { prefixes: file.folders(), keep_case: file.keep_case, ..Selection::default() };
         for env_file in file.env_files.iter().flatten() {
             selection.add_env_file(&beside(&path, env_file))?;
         }

@@ -7,16 +7,18 @@ use std::{
 
 use proto_client::Token;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::files;
 use crate::{
     delivery::{FileId, FileRecord, write_private},
     exit::{Exit, Failure},
     input,
-    journal::hex,
     output::{Output, time},
-    settings::{Connection, Session, state_home},
+    settings::{
+        Connection, Session,
+        session_paths::{folder_of, markers_of},
+        state_home,
+    },
 };
 
 const RECORD_FILE: &str = "session.json";
@@ -83,11 +85,6 @@ impl DevSession {
         let session = DevSession { folder, record };
         session.save()?;
         Ok(Some(session))
-    }
-
-    /// Whether a session of the repository at `root` has ever ended on this machine.
-    pub(super) fn has_ended_in(root: &Path) -> bool {
-        markers_of(root, FileId::at(root)).iter().any(|marker| marker.exists())
     }
 
     /// All of this user's sessions that can be read.
@@ -199,17 +196,4 @@ pub(super) fn remove(file: &Path) -> Result<(), Failure> {
 
 pub(super) fn no_home() -> Failure {
     Failure::usage("there is no place to store the session", "HOME is not set", "set HOME, or XDG_STATE_HOME and XDG_CACHE_HOME")
-}
-
-/// One by path, which SDKs read too, and one that finds the repository after it has moved.
-fn markers_of(root: &Path, id: Option<FileId>) -> Vec<PathBuf> {
-    let by_path = folder_of(root).and_then(|folder| Some(folder.file_name()?.to_str()?.to_owned()));
-    let names = by_path.into_iter().chain(id.and_then(|id| id.unique_name()));
-    names.filter_map(|name| Some(state_home()?.join("projects").join(name))).collect()
-}
-
-/// SHA-256, because every SDK's standard library has it.
-fn folder_of(root: &Path) -> Option<PathBuf> {
-    let hash = Sha256::digest(root.as_os_str().as_encoded_bytes());
-    Some(state_home()?.join("sessions").join(hex(&hash[..16])))
 }

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::atomic::Ordering};
 
-use super::{PROJECT_FILE, ProjectFile, Session};
+use super::{PROJECT_FILE, ProjectFile, Session, credentials::TokenFrom, session_paths};
 use crate::exit::Failure;
 
 impl Session {
@@ -13,8 +13,8 @@ impl Session {
         let is_in_named_profile = self.given.profile_file.is_some() && self.profile_environment.is_some();
         let named = match (&self.environment, self.project_root().filter(|_| !is_in_named_profile)) {
             (Some(name), _) => Some(name.clone()),
-            (None, Some(root)) => Some(self.environment_of_project(root)?),
-            (None, None) => self.profile_environment.clone(),
+            (None, Some(root)) if !self.is_deployed_checkout() => Some(self.environment_of_project(root)?),
+            (None, _) => self.profile_environment.clone(),
         };
         let why = match named {
             Some(name) if !name.is_empty() => return Ok(name),
@@ -44,6 +44,35 @@ impl Session {
     /// The folder of the project file that applies.
     pub(crate) fn project_root(&self) -> Option<&Path> {
         self.project_root.as_deref()
+    }
+
+    /// Whether the project file may be meant only for other people's sessions, as in 0.3.0.
+    pub(crate) fn has_unused_legacy_project(&self) -> bool {
+        self.project_root().is_some_and(|root| ProjectFile::is_unversioned(root) && !session_paths::was_started_in(root))
+    }
+
+    /// Whether this is a server that ignores such a file: only its saved profile names an environment, that is another one, and no person
+    /// logs in here. The first call warns if so.
+    pub(crate) fn is_deployed_checkout(&self) -> bool {
+        let own = self.profile_environment.as_ref().filter(|_| self.environment.is_none() && self.given.profile_file.is_none());
+        let (Some(root), Some(own)) = (self.project_root(), own) else { return false };
+        *self.is_deployed.get_or_init(|| {
+            // A workload's login stores no method.
+            let is_person = matches!(self.token_from, TokenFrom::Login | TokenFrom::Nowhere)
+                && self.last_login_method::<serde::de::IgnoredAny>().is_some();
+            let is_deployed = !is_person
+                && self.has_unused_legacy_project()
+                && !ProjectFile::read(root).is_ok_and(|file| file.environment == *own);
+            if is_deployed {
+                let file = root.join(PROJECT_FILE);
+                self.out.warn(&format!(
+                    "using the profile's {own}, and ignoring the environment and the folders of {}; to work in the project, give its \
+                     environment with -e",
+                    file.display()
+                ));
+            }
+            is_deployed
+        })
     }
 
     /// The same settings, in which no profile comes before the project file.

@@ -17,10 +17,23 @@ use crate::{
 };
 
 pub(crate) const PROJECT_FILE: &str = ".holdfast.toml";
+/// How `init` begins a file. It means version 1, without a setting that earlier releases would refuse.
+pub(crate) const PROJECT_HEADER: &str = "# Holdfast's settings for this repository";
+/// A change of meaning needs a new version, which a file must then state in `version`.
+const VERSION: u32 = 1;
+
+/// Read before the other settings, which a later version may change.
+#[derive(Deserialize)]
+struct Versioned {
+    version: Option<u32>,
+}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ProjectFile {
+    /// 0: written by hand, perhaps for 0.3.0, which applied the file only to sessions.
+    #[serde(default)]
+    pub(crate) version: u32,
     pub(crate) environment: String,
     pub(crate) ttl: Option<String>,
     pub(crate) cache_ttl: Option<String>,
@@ -63,17 +76,47 @@ impl ProjectFile {
             let next = "run `holdfast init` in your own folder, or give -e, and --no-project for `run`";
             return Err(ProjectFile::invalid(root, "it belongs to another user").next(next));
         }
-        let read = toml::read(&input::text_of(&path)?).and_then(typed::of);
+        let text = input::text_of(&path)?;
+        let version = version_of(&text);
+        if version > VERSION {
+            let why = format!("it has version {version}, and this release knows version {VERSION}");
+            return Err(ProjectFile::invalid(root, why).next("upgrade holdfast"));
+        }
+        let read = toml::read(&text).and_then(typed::of);
         let mut file: ProjectFile = read.map_err(|flaw| ProjectFile::invalid(root, flaw.to_string()))?;
-        file.environment = file.environment.trim().to_owned();
+        (file.version, file.environment) = (version, file.environment.trim().to_owned());
         if !may_be_environment(&file.environment) {
             return Err(ProjectFile::invalid(root, "environment must be a name of lower-case letters, digits and dashes"));
         }
         Ok(file)
     }
 
+    /// An empty list selects nothing; only a file without any list selects the whole environment.
+    pub(crate) fn lists_nothing(&self) -> bool {
+        self.prefixes.is_none() && self.env_files.is_none() && self.template.is_empty()
+    }
+
+    /// The folders that `run` passes on. `None` is the whole environment.
+    pub(crate) fn folders(&self) -> Vec<Option<String>> {
+        if self.lists_nothing() { vec![None] } else { self.prefixes.iter().flatten().cloned().map(Some).collect() }
+    }
+
+    /// Also true of a file that cannot be used, which 0.3.0 never opened outside a session.
+    pub(super) fn is_unversioned(root: &Path) -> bool {
+        input::text_of(&root.join(PROJECT_FILE)).is_ok_and(|text| version_of(&text) == 0)
+    }
+
     pub(crate) fn invalid(root: &Path, why: impl Into<String>) -> Failure {
         let next = "correct the file; `holdfast init --help` shows what it may contain";
         Failure::usage(format!("cannot use {}", root.join(PROJECT_FILE).display()), why, next)
+    }
+}
+
+fn version_of(text: &str) -> u32 {
+    let has_line = |start| text.lines().any(|line| line.trim_start().starts_with(start));
+    match toml::read(text).and_then(typed::of::<Versioned>) {
+        Ok(Versioned { version }) => version.unwrap_or(has_line(PROJECT_HEADER).into()),
+        // A broken file with a version must fail, and not be ignored as an old one.
+        Err(_) => (has_line(PROJECT_HEADER) || has_line("version")).into(),
     }
 }

@@ -49,9 +49,16 @@ def find_session() -> tuple[Json, Path] | None:
         raise misconfigured(f"the session file {description} is damaged; run `holdfast session start` again") from None
 
 
+def _read_project(root: Path) -> Json:
+    settings = read_toml(root / ".holdfast.toml", "project file")
+    if settings.get("version", 0) not in (0, 1):
+        raise misconfigured(f"{root}/.holdfast.toml has a version that this release does not know; upgrade holdfast")
+    return settings
+
+
 def project_environment() -> str | None:
     root = find_project()
-    name = read_toml(root / ".holdfast.toml", "project file").get("environment") if root else None
+    name = _read_project(root).get("environment") if root else None
     return name.strip() if isinstance(name, str) else None
 
 
@@ -59,7 +66,7 @@ def check_without_session(environment: str) -> None:
     """When a session ends, its application must not move on to the profile's environment, which may be production."""
     if (root := find_project()) is None:
         return
-    own = read_toml(root / ".holdfast.toml", "project file").get("environment", environment)
+    own = _read_project(root).get("environment", environment)
     if own == environment:
         return
     message = (

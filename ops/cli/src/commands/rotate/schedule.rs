@@ -112,6 +112,9 @@ pub(crate) struct Put {
     by_store: bool,
     #[command(flatten)]
     drawn: Drawn,
+    /// Spelled without `create` or `update`, as in 0.3.0, where it replaced the whole schedule.
+    #[arg(skip)]
+    pub(crate) has_no_verb: bool,
 }
 
 impl Put {
@@ -147,7 +150,8 @@ impl Put {
         let request = v1::ListSchedulesRequest { environment: given.environment.clone() };
         let known = client.schedules().list(request).await.doing(doing)?.schedules;
         let old = known.iter().find(|old| (&old.path, &old.folder, &old.r#type) == (&given.path, &given.folder, &given.r#type));
-        let schedule = update::merged(given, old.cloned().unwrap_or_default(), &self.unset);
+        let schedule = update::merged(given.clone(), old.cloned().unwrap_or_default(), &self.unset);
+        let kept = update::kept_warning(&given, &schedule).filter(|_| self.has_no_verb);
         if schedule.when.is_none() {
             let next = "give --every, --cron, --before-expiry, --after-read or --never";
             return Err(Failure::usage(format!("cannot {}", doing()), "a new schedule must say when to rotate", next));
@@ -156,7 +160,7 @@ impl Put {
             check_folder_connection(&schedule, &known)?;
         }
         let schedule = client.schedules().put(schedule).await.doing(doing)?;
-        schedule.warning.iter().for_each(|warning| session.out.warn(warning));
+        schedule.warning.iter().chain(&kept).for_each(|warning| session.out.warn(warning));
         session.out.done(&document(&schedule), &format!("the schedule for {name} is at {}", summary(&schedule)))
     }
 }
