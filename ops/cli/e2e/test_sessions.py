@@ -76,11 +76,12 @@ class Sessions(Case):
         self.fails(5, "the session has ended", "holdfast run -- true")
         self.assertEqual([path for path in self.stored() if ".local" not in path.parts], [])
 
-    def test_a_file_with_templates_and_no_version_needs_a_new_session(self):
+    def test_a_file_with_policies_and_no_version_needs_a_new_session(self):
+        self.write(".holdfast.toml", 'policies = ["$APP"]\n' + PROJECT)
         self.sh("holdfast session start && holdfast session end")
         self.fails(5, "session has ended", "holdfast run -- true")
         self.assertEqual(self.sh("holdfast run -e development -- printenv KEY"), "hunter2-dev\n")
-        self.write(".holdfast.toml", "version = 1\n" + PROJECT)
+        self.write(".holdfast.toml", "version = 1\n" + self.read(".holdfast.toml"))
         self.assertEqual(self.sh("holdfast run -- printenv KEY"), "hunter2-dev\n")
 
     def test_another_environment_is_never_asked_with_the_token_of_the_session(self):

@@ -33,7 +33,7 @@ pub(crate) struct Access {
     pub(crate) settings: Session,
     pub(crate) client: Client,
     pub(crate) session: Option<DevSession>,
-    /// The project's session has ended, and the user's token would exceed its policies or lack its files.
+    /// The project's session has ended, and the user's token would exceed its policies.
     requires_session: bool,
     is_offline: bool,
 }
@@ -80,7 +80,7 @@ impl Access {
         let requires_session = has_ended
             && !has_session
             && user.given_environment().is_none()
-            && needing_session.is_some_and(|file| file.version == 0);
+            && needing_session.is_some_and(|file| file.version == 0 && !file.policies.is_empty());
         let user = if has_ended { user.preferring_project()? } else { user };
         let user = if user.is_deployed_checkout() { user.without_project() } else { user };
         if let Some(file) = user.project_root().and_then(|root| ProjectFile::read(root).ok())
@@ -109,7 +109,7 @@ impl Access {
             return Ok(Selection { prefixes: vec![None], ..Selection::default() });
         };
         if self.requires_session {
-            let why = format!("the policies and templates of {PROJECT_FILE} need one");
+            let why = format!("the policies of {PROJECT_FILE} need one");
             let next = "run `holdfast session start`, or give -e to use your own token";
             return Err(Failure::new(Exit::NotAuthenticated, "the development session has ended", why).next(next));
         }
