@@ -35,7 +35,7 @@ class DeployedCheckout(Case):
         self.assertEqual(sorted(self.delivered("-e production")), ["DB_URL=production", "ORDERS_DB_URL=production"])
 
     def test_a_machine_that_logs_in_is_a_server_and_a_person_is_not(self) -> None:
-        root = f"HOLDFAST_CONFIG={self.cluster.kit}/client.toml holdfast"
+        root = f"holdfast --token-file {self.cluster.kit}/root-token"
         role_id = self.json(f"{root} machine create $APP --policy $APP")["role_id"]
         self.sh(f"{root} machine secret-id create $APP --out id && holdfast login --machine {role_id} --secret-id-file id")
         self.assertEqual(self.delivered("--prefix orders/"), ["DB_URL=production"])
