@@ -7,7 +7,7 @@ use super::leavers;
 use crate::posture::{ValueDates, rotation_counts};
 use node_domain::areas::break_glass::Incident;
 use node_domain::areas::exposures::ExposureCause;
-use node_domain::guard::{Alert, AlertKind, Severity};
+use node_domain::guard::Alert;
 use node_domain::identity::Issuer;
 use node_domain::ids::Stamp;
 use node_domain::{State, limits};
@@ -93,12 +93,12 @@ impl Scope<'_> {
     /// Tests each warning and critical alert of the period.
     fn alerts(&self, name: &str, flaw: impl Fn(&Alert) -> Option<&'static str>) -> v1::ControlCheck {
         let outbox = &self.state.guard().outbox;
-        let urgent = outbox.alerts().filter(|alert| alert.severity >= Severity::Warning && alert.kind != AlertKind::Test);
+        let urgent = outbox.alerts().filter(|alert| alert.needs_response());
         let results = urgent
             .filter(|alert| alert.last >= self.period.start && alert.first < self.period.end)
             .map(|alert| flaw(alert).map(|flaw| format!("Alert {} ({}) {flaw}.", alert.id, alert.kind.word())));
-        let dropped = outbox.counts().dropped;
-        check(name, results, (dropped > 0).then(|| format!("The cluster no longer keeps {dropped} of its alerts.")))
+        let dropped = outbox.incomplete_until().filter(|until| *until >= self.period.start);
+        check(name, results, dropped.map(|_| "The cluster no longer keeps alerts that may be of this period.".to_owned()))
     }
 
     fn alert_delivery(&self) -> v1::ControlCheck {

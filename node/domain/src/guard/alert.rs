@@ -3,7 +3,7 @@
 use super::sink::{Sink, SinkKind};
 use crate::ids::{PrincipalName, SinkName, Stamp};
 use crate::limits;
-use crate::operation::{CONTROLS_LEVEL, MAINTENANCE_LEVEL};
+use crate::operation::{CONTROLS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
 use crate::record::{At, Digest};
 use crate::rejection::Rejection;
 use crate::words::words;
@@ -120,6 +120,12 @@ pub struct Alert {
 }
 
 impl Alert {
+    /// Whether it is a warning or critical, and not a test.
+    #[must_use]
+    pub fn needs_response(&self) -> bool {
+        self.severity >= Severity::Warning && self.kind != AlertKind::Test
+    }
+
     /// Whether it is delivered everywhere that it should go.
     #[must_use]
     pub fn is_delivered(&self) -> bool {
@@ -156,6 +162,8 @@ pub struct Outbox {
     /// The kinds that a sink is limited to. A sink without an entry receives all kinds.
     routes: OrdMap<SinkName, Vec<AlertKind>>,
     counts: AlertCounts,
+    /// No dropped warning or critical alert was raised or repeated later. `None` until an alert is dropped at `EVIDENCE_LEVEL`.
+    pub(super) dropped_until: Option<Stamp>,
 }
 
 /// Kinds of rows in the digest.
@@ -164,6 +172,7 @@ mod row {
     pub(super) const SINK: u8 = 65;
     pub(super) const COUNTS: u8 = 66;
     pub(super) const ROUTE: u8 = 73;
+    pub(super) const DROPPED_UNTIL: u8 = 74;
 }
 
 impl Outbox {
@@ -217,6 +226,15 @@ impl Outbox {
         self.sinks.values().filter(move |sink| is_important(sink) && is_routed(sink))
     }
 
+    /// The last time at which a dropped warning or critical alert may have been raised or repeated.
+    #[must_use]
+    pub fn incomplete_until(&self) -> Option<Stamp> {
+        // Earlier releases only counted them. Each made room for a new alert, so it is older than the newest one.
+        let of_earlier_release =
+            || self.alerts.values().next_back().map(|newest| newest.first).filter(|_| self.counts.dropped > 0);
+        self.dropped_until.or_else(of_earlier_release).filter(|until| *until > Stamp::default())
+    }
+
     /// What was counted.
     #[must_use]
     pub fn counts(&self) -> AlertCounts {
@@ -252,7 +270,7 @@ impl Outbox {
             return;
         }
         if self.alerts.len() >= limits::ALERTS_MAX {
-            self.drop_one(at.level, digest);
+            self.drop_one(at, digest);
         }
         let owed: Vec<SinkName> = self.sinks_for(kind, severity).map(|sink| sink.name.clone()).collect();
         if at.level >= MAINTENANCE_LEVEL && severity > Severity::Note {
@@ -290,19 +308,26 @@ impl Outbox {
     /// there is most of, so that many alerts of one kind never drive out the few of another, and of that the oldest.
     ///
     /// A series with more than its share goes right after the notes, so that a request in a loop pushes out only its own alerts.
-    fn drop_one(&mut self, level: u32, digest: &mut Digest) {
+    fn drop_one(&mut self, at: &At<'_>, digest: &mut Digest) {
         let mut of_series: BTreeMap<_, usize> = BTreeMap::new();
         self.series.values().for_each(|series| *of_series.entry(*series).or_default() += 1);
         let mut of_kind: BTreeMap<AlertKind, usize> = BTreeMap::new();
         self.alerts.values().for_each(|alert| *of_kind.entry(alert.kind).or_default() += 1);
         let worth = |alert: &Alert, series: &(AlertKind, u64)| {
             let rarity = Reverse(of_kind[&alert.kind]);
-            let is_flood = level >= CONTROLS_LEVEL && of_series[series] > SERIES_SHARE;
+            let is_flood = at.level >= CONTROLS_LEVEL && of_series[series] > SERIES_SHARE;
             let urgency = (alert.severity > Severity::Note, !is_flood, alert.severity);
             (alert.acknowledged.is_none(), urgency, !alert.is_delivered(), rarity, alert.id)
         };
         let least = self.alerts.values().zip(self.series.values()).min_by_key(|(alert, series)| worth(alert, series));
         let Some(gone) = least.map(|(alert, _)| Arc::clone(alert)) else { return };
+        if at.level >= EVIDENCE_LEVEL {
+            let until = self.incomplete_until().max(gone.needs_response().then_some(gone.last)).unwrap_or_default();
+            if let Some(earlier) = self.dropped_until.replace(until) {
+                digest.subtract(row::DROPPED_UNTIL, &earlier);
+            }
+            digest.add(row::DROPPED_UNTIL, &until);
+        }
         self.alerts.remove(&gone.id);
         self.series.remove(&gone.id);
         digest.subtract(row::ALERT, &*gone);
@@ -452,6 +477,7 @@ impl Outbox {
         self.alerts.values().for_each(|alert| digest.add(row::ALERT, &**alert));
         self.sinks.values().for_each(|sink| digest.add(row::SINK, &**sink));
         self.routes().for_each(|route| digest.add(row::ROUTE, &route));
+        self.dropped_until.iter().for_each(|until| digest.add(row::DROPPED_UNTIL, until));
         if self.counts != AlertCounts::default() {
             digest.add(row::COUNTS, &self.counts);
         }

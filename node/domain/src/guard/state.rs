@@ -4,7 +4,7 @@ use super::{
     Alert, AlertCounts, AlertKind, EnvironmentSettings, GuardEvent, Known, KnownAddresses, Outbox, Promotion, PromotionState,
     Promotions, Settings, Sink, ValueRule, ValueRules,
 };
-use crate::ids::{EnvironmentName, PrincipalName, Revision, SinkName};
+use crate::ids::{EnvironmentName, PrincipalName, Revision, SinkName, Stamp};
 use crate::record::{At, Digest};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -42,6 +42,8 @@ pub enum GuardPiece {
     PromotionMakers(u64, Arc<Vec<PrincipalName>>),
     /// The only kinds of alerts that a sink receives.
     SinkRoute(SinkName, Vec<AlertKind>),
+    /// See [`Outbox::incomplete_until`].
+    AlertsDroppedUntil(Stamp),
 }
 
 impl GuardState {
@@ -125,6 +127,7 @@ impl GuardState {
             .chain(self.rules.changed_piece().map(GuardPiece::RulesChanged))
             .chain(self.promotions.all_makers().map(|(id, makers)| GuardPiece::PromotionMakers(id, makers.clone())))
             .chain(self.outbox.routes().map(|(name, kinds)| GuardPiece::SinkRoute(name.clone(), kinds.clone())))
+            .chain(self.outbox.dropped_until.map(GuardPiece::AlertsDroppedUntil))
     }
 
     /// Takes in one piece of a snapshot.
@@ -140,6 +143,7 @@ impl GuardState {
             GuardPiece::RulesChanged(revision) => self.rules.take_changed(revision),
             GuardPiece::PromotionMakers(id, makers) => self.promotions.take_makers(id, makers),
             GuardPiece::SinkRoute(name, kinds) => self.outbox.take_route(name, kinds),
+            GuardPiece::AlertsDroppedUntil(until) => self.outbox.dropped_until = Some(until),
         }
     }
 

@@ -52,6 +52,8 @@ pub const LIFECYCLE_LEVEL: u32 = 13;
 pub const MAINTENANCE_LEVEL: u32 = 14;
 /// From this feature level on, the state remembers changes that were refused or had nothing to do.
 pub const FINAL_ANSWERS_LEVEL: u32 = 15;
+/// From this feature level on, the state says which period its dropped alerts concern, and stored credentials can be exposed.
+pub const EVIDENCE_LEVEL: u32 = FINAL_ANSWERS_LEVEL;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.

@@ -184,6 +184,7 @@ fn of_guard(piece: &GuardPiece) -> Reported {
         // History.
         GuardPiece::Alert(_)
         | GuardPiece::Counts(_)
+        | GuardPiece::AlertsDroppedUntil(_)
         | GuardPiece::Known(_)
         | GuardPiece::Promotion(_)
         | GuardPiece::PromotionMakers(..)

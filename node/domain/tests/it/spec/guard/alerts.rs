@@ -159,6 +159,27 @@ fn a_full_outbox_drops_what_was_delivered_and_only_then_the_oldest_and_says_so()
 }
 
 #[test]
+fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
+    use node_domain::operation::{EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
+    let (at_level, gap) = (crate::spec::members::all_understand, |world: &World| world.state.guard().outbox.incomplete_until());
+    let note = |world: World| world.when_unchecked("root", test_alert(Severity::Note));
+    let flood = |world: World| (0..=limits::ALERTS_MAX).fold(world, |world, _| note(world));
+    let raise = GuardUpkeep::Raise { kind: AlertKind::Node, severity: Severity::Warning, subject: "a".into(), text: "b".into() };
+
+    let world = given([at_level(EVIDENCE_LEVEL)]).when("nobody", upkeep(raise)).then_is_done();
+    let (alert, raised) = (newest(&world).id, newest(&world).last);
+    let world = flood(world);
+    assert!(world.state.guard().outbox.counts().dropped > 0 && gap(&world).is_none());
+    let world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert }));
+    assert_eq!(gap(&note(world).when("root", test_alert(Severity::Note)).then_is_done()), Some(raised));
+
+    let earlier = flood(given([at_level(MAINTENANCE_LEVEL)]));
+    let unknown_until = Some(newest(&earlier).first);
+    assert_eq!(gap(&earlier), unknown_until);
+    assert_eq!(gap(&note(note(earlier.and(at_level(EVIDENCE_LEVEL))))), unknown_until);
+}
+
+#[test]
 fn a_flood_of_small_alerts_does_not_drive_out_a_critical_one_and_without_a_sink_what_goes_is_lost() {
     let mut world = given([]).when_unchecked("root", test_alert(Severity::Critical));
     let critical = newest(&world).id;
