@@ -138,3 +138,24 @@ class Exposures(Case):
         self.assertIn("the vendor revoked it", str(self.records("--operation exposure.sign-off --detail")))
         self.sh("holdfast user disable ana")
         until("the read that was not restored is listed", lambda: "read-later" in self.sh("holdfast exposure list"), 180)
+
+
+class StoredCredentials(Case):
+    def test_the_password_of_a_database_administrator_is_exposed_by_its_author_and_other_settings_are_not(self):
+        self.user(self.app, "--policy root")
+        token = self.json("holdfast token create $APP --policy root --ttl 1h")["token"]
+        url = "postgresql://{{username}}:{{password}}@127.0.0.1:1/orders"
+        config = {"plugin_name": "postgresql-database-plugin", "connection_url": url, "verify_connection": False}
+        self.http(
+            "POST", f"/v1/database/config/{self.app}", config | {"username": "admin", "password": os.urandom(20).hex()}, token
+        )
+        self.http("POST", f"/v1/sys/mounts/{self.app}", {"type": "kv-v2"}, token)
+        self.sh("holdfast user disable $APP --yes")
+
+        def listed():
+            return [(entry["path"], entry["state"]) for entry in self.json("HOLDFAST_ENV= holdfast exposure list")["exposures"]]
+
+        self.assertEqual(until("the exposure is listed", listed), [(f"~connections/{self.app}", "open")])
+        (entry,) = self.json("HOLDFAST_ENV= holdfast exposure list")["exposures"]
+        self.sh(f"holdfast exposure sign-off {entry['environment']}:{entry['path']} --reason 'the database is gone'")
+        self.assertEqual([state for _, state in listed()], ["signed-off"])

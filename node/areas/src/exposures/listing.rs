@@ -12,9 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// In the order of the list.
 const STATES: [&str; 6] = ["open", "rotating", "signed-off", "known", "deleted", "replaced"];
 
-/// The exposed values that are in use.
+/// The exposed values that are in use, or not revoked yet.
 pub(super) fn current(state: &State) -> Vec<v1::ExposedValue> {
-    let current = state.exposures(|_| true).into_iter().filter(|(place, _)| place.is_current());
+    let current =
+        state.exposures(|_| true).into_iter().filter(|(place, _)| place.is_current() || state.awaits_revocation(*place));
     sorted(current.map(|(place, exposed)| recorded(state, place, exposed)).collect())
 }
 
@@ -25,7 +26,8 @@ pub(super) fn checklist(state: &State, known: &BTreeMap<PrincipalName, KnownValu
     for (login, values) in known {
         let (cause, who) = (ExposureCause::Leaver(login.clone()), state.label(login));
         for (value, access) in values.iter().filter(|(value, _)| !state.is_exposed_by(**value, &cause)) {
-            let places = state.places_of(*value).into_iter().filter(ValuePlace::is_current);
+            let places =
+                state.places_of(*value).into_iter().filter(|place| place.is_current() || state.awaits_revocation(*place));
             entries.extend(places.map(|place| entry(state, place, &cause, "known", format!("{who} {} it", access.word()))));
         }
     }
@@ -45,6 +47,8 @@ fn recorded(state: &State, place: ValuePlace<'_>, Exposed { cause, exposure, sig
     let (rotation, id) = (state.rotation().of(place.environment), &place.secret.id);
     let is_running = rotation.runs.get(id).is_some_and(|run| !run.is_finished() && !run.is_given_up);
     let stage = match sign_off {
+        None if state.awaits_revocation(place) => "rotating",
+        Some(_) if state.awaits_revocation(place) => "signed-off",
         _ if place.secret.live().is_none() => "deleted",
         _ if !place.is_current() => "replaced",
         Some(_) => "signed-off",

@@ -14,7 +14,8 @@ use std::collections::BTreeSet;
 
 impl State {
     /// Whether the user of this name, or its entity, is disabled.
-    pub(crate) fn is_principal_disabled(&self, principal: &PrincipalName) -> bool {
+    #[must_use]
+    pub fn is_principal_disabled(&self, principal: &PrincipalName) -> bool {
         self.is_user_disabled(principal) || self.areas.entities.is_disabled(principal)
     }
 

@@ -31,6 +31,8 @@ pub(crate) async fn waits_for(
     let mut waiting = behind(&reads, (run.beginning.from, run.version), is_due);
     // A webhook has had the new value before any reader.
     waiting.retain(|reader| !reader.as_str().starts_with(CONNECTION_PRINCIPALS));
+    // A disabled reader never gets the new value, and must not keep the old one alive.
+    waiting.retain(|reader| !view.state.is_principal_disabled(reader));
     // A store's read is recorded before the value is sent, so it does not show that the store has it.
     waiting.extend(view.state.areas().stores.of(environment).lacking(secret).map(store_principal));
     Some(waiting)

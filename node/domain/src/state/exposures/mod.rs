@@ -6,8 +6,8 @@ use super::State;
 use crate::areas::exposures::{Exposure, ExposureCause, Fact, SignOff, ValueId, VersionId};
 use crate::event::{Cause, Event};
 use crate::ids::{EnvironmentName, SecretId};
-use crate::operation::MAINTENANCE_LEVEL;
-use crate::policy::vault_settings::is_setting;
+use crate::operation::{EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
+use crate::policy::vault_settings::{ADMINISTRATORS, DIRECTORIES, is_setting};
 use crate::secret::{Secret, VersionState};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,11 +74,21 @@ impl State {
     pub fn open_exposure_counts(&self) -> BTreeMap<ExposureCause, usize> {
         let mut counts = BTreeMap::<ExposureCause, usize>::new();
         for (place, exposed) in self.exposures(|_| true) {
-            if place.is_current() && exposed.sign_off.is_none() {
+            if (place.is_current() || self.awaits_revocation(place)) && exposed.sign_off.is_none() {
                 *counts.entry(exposed.cause.clone()).or_default() += 1;
             }
         }
         counts
+    }
+
+    /// Whether a rotation is replacing this value, and has not yet recorded its revocation in the target. Until then it may work there,
+    /// even if readers get another value or the secret is deleted.
+    #[must_use]
+    pub fn awaits_revocation(&self, ValuePlace { environment, secret, value }: ValuePlace<'_>) -> bool {
+        let run = self.rotation.of(environment).runs.get(&secret.id);
+        let run = run.filter(|run| run.beginning.account.is_some() && !run.is_given_up);
+        // If the replaced version is no longer kept, it may have had this value.
+        run.is_some_and(|run| secret.version(run.beginning.from).is_none_or(|old| ValueId::of(secret.id, old) == value))
     }
 
     /// Why the recorded exposures may be incomplete.
@@ -96,14 +106,18 @@ impl State {
         }
     }
 
-    /// The secrets that have or had this value, by copy or promotion too. Settings of the Vault API are left out.
+    /// The secrets that have or had this value, by copy or promotion too. Of the Vault API's settings, only passwords are included.
     #[must_use]
     pub fn places_of(&self, value: ValueId) -> Vec<ValuePlace<'_>> {
         let places = self.areas.exposures.copies_of(value).into_iter().filter_map(|value| {
             let (environment, secret) = self.find_secret(value.secret)?;
             Some(ValuePlace { environment, secret, value })
         });
-        places.filter(|place| !is_setting(place.environment, &place.secret.path)).collect()
+        let is_password = |place: &ValuePlace<'_>| {
+            self.members.level() >= EVIDENCE_LEVEL
+                && [ADMINISTRATORS, DIRECTORIES].iter().any(|folder| place.secret.path.as_str().starts_with(folder))
+        };
+        places.filter(|place| is_password(place) || !is_setting(place.environment, &place.secret.path)).collect()
     }
 
     /// The value of a version. For one that is no longer kept: the values that it may have had, and that were written again or copied.
