@@ -4,7 +4,7 @@ import json
 import ssl
 import urllib.request
 from collections.abc import Generator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from testkit import Cluster, until
@@ -64,14 +64,17 @@ class RotatingCluster(Cluster):
     def rotate(self, path: str, *flags: str) -> None:
         self.run("rotate", "now", path, "--yes", *flags)
 
+    def holding_an_unrecorded_key(self, path: str, *flags: str) -> AbstractContextManager[None]:
+        return self.holding("rotation: issued", path, *flags)
+
     @contextmanager
-    def holding_an_unrecorded_key(self, path: str, *flags: str) -> Generator[None, None, None]:
-        """Starts a rotation, and holds the leader after the target has replied."""
+    def holding(self, step: str, path: str, *flags: str) -> Generator[None, None, None]:
+        """Starts a rotation, and holds the leader at this step."""
         point = self.held / "point"
-        point.write_text("rotation: issued")
+        point.write_text(step)
         try:
             self.rotate(path, *flags)
-            until("a key is issued", (self.held / path.replace("/", "-")).exists)
+            until(step, (self.held / path.replace("/", "-")).exists)
             yield
         finally:
             point.unlink()

@@ -193,3 +193,47 @@ class KeyWebhookTest(unittest.TestCase):
             self.cluster.rotate(path, "--emergency", "--reason=leak")
             self.cluster.wait_for_version(path, version)
         self.assertEqual(self.keys(path), {self.value(path)})
+
+    def alerts(self, path):
+        alerts = json.loads(self.cluster.run("alert", "list", "-o", "json"))["alerts"]
+        return [alert for alert in alerts if alert["subject"].startswith(f"production:{path} key")]
+
+    def test_an_emergency_names_the_key_that_it_cannot_identify(self):
+        self.enter("keys/identified")
+        leaked = self.enter("keys/mistyped")
+        self.cluster.run("put", "keys/mistyped", "-", stdin=f"Bearer {leaked}")
+        for path, version in ("keys/identified", 2), ("keys/mistyped", 3):
+            self.cluster.rotate(path, "--emergency", "--reason=leak")
+            self.cluster.wait_for_version(path, version)
+        (alert,) = self.alerts("keys/mistyped")
+        self.assertIn(self.vendor.identify(leaked), alert["text"])
+        self.assertEqual((alert["severity"], self.alerts("keys/identified")), ("critical", []))
+
+    def test_a_revoked_key_that_comes_back_raises_an_alert_and_a_working_one_does_not(self):
+        first = {path: self.enter(path) for path in ("keys/entered", "keys/rolled-back")}
+        for path in first:
+            self.cluster.rotate(path)
+            self.cluster.wait_for_version(path, 2)
+        self.enter("keys/entered")
+        self.cluster.run("put", "keys/rolled-back", "-", stdin=first["keys/rolled-back"])
+        until("the revoked key is reported", lambda: self.alerts("keys/rolled-back"), pause=0.5)
+        self.assertEqual(self.alerts("keys/entered"), [])
+
+    def test_a_leavers_key_stays_listed_until_it_is_revoked_and_she_holds_no_grace_period(self):
+        cluster, path = self.cluster, "keys/leaver"
+        known, token = self.enter(path), cluster.home / "ana.token"
+        cluster.run("rotate", "schedule", path, "--every=monthly", "--connection=vendor", "--grace-min=1s")
+        cluster.run("policy", "put", "reader", "--allow", f"production:{path}:read")
+        cluster.run("user", "create", "ana", "--policy=reader", "--password-file=-", stdin="long enough for any rule 42")
+        cluster.run("token", "create", "ana", "--policy=reader", "--out", token)
+        cluster.run("get", path, "--token-file", token)
+        cluster.run("user", "disable", "ana", "--yes")
+
+        def states():
+            return [entry["state"] for entry in json.loads(cluster.run("exposure", "list", "-o", "json"))["exposures"]]
+
+        with cluster.holding("rotation: revoking", path):
+            self.assertEqual(self.keys(path) - {self.value(path)}, {known})
+            self.assertEqual(states(), ["rotating"])
+        cluster.wait_for_version(path, 2)
+        self.assertEqual((self.keys(path), states()), ({self.value(path)}, []))

@@ -169,16 +169,33 @@ fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Optio
     alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {}", severity.word()), text)
 }
 
-/// The rotation ends after this, so nothing else would name these keys.
+/// Keys that a rotation will not revoke, because it cannot prove that they are the secret's. Nothing else would name them.
 fn of_left_keys(state: &State, event: &RotationEvent) -> Option<Event> {
-    let RotationEvent::RunStepped { environment, path, step: RunStep::KeysLeft { ids }, .. } = event else { return None };
-    let text = format!(
-        "a rotation of {path} in {environment} may have left a key behind, and Holdfast cannot prove that it created it. If nobody \
-         else did, delete it in the rotation target: {}",
-        ids.join(", ")
-    );
+    let RotationEvent::RunStepped { environment, path, secret, step, .. } = event else { return None };
+    let (severity, subject, text) = match step {
+        RunStep::KeysLeft { ids } => {
+            let text = format!(
+                "a rotation of {path} in {environment} may have left a key behind, and Holdfast cannot prove that it created it. If \
+                 nobody else did, delete it in the rotation target: {}",
+                ids.join(", ")
+            );
+            (Severity::Warning, "key left", text)
+        }
+        // A value that fails its test may still work for others: from another address, or without a stray line break.
+        RunStep::KeyRequested { ledger } if ledger.current.is_none() => {
+            let others: Vec<&str> = ledger.before.iter().filter(|id| !ledger.owned.contains(id)).map(String::as_str).collect();
+            let run = state.rotation.of(environment).runs.get(secret).filter(|_| !others.is_empty())?;
+            let text = format!(
+                "the old value of {path} in {environment} fails its test, so Holdfast cannot tell which key it is, and will not \
+                 revoke it. If it is one of these, delete it in the rotation target: {}",
+                others.join(", ")
+            );
+            (if run.is_emergency() { Severity::Critical } else { Severity::Warning }, "key not revoked", text)
+        }
+        _ => return None,
+    };
     let text = limits::cut(text, limits::ALERT_TEXT_BYTES_MAX);
-    alert(state, AlertKind::Rotation, Severity::Warning, &format!("{environment}:{path} key left"), text)
+    alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {subject}"), text)
 }
 
 /// Raises a critical alert when an emergency rotation ends without a new value. The leaked value may still be in use then.
