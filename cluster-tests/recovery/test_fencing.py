@@ -69,7 +69,7 @@ class Fencing(Case):
         trial.start()
         self.assertIn("was revoked", trial.attempt("snapshot", "save").stderr)
         live.settled(saved=live.put("app/other", "value"))
-        self.assertIn("undid the fence", live.alerts())
+        until("the end of the fence is reported", lambda: "undid the fence" in live.alerts())
         self.assertEqual(self.restore(live, "--test-copy").get("app/key"), "production")
 
     def test_a_restore_does_not_take_the_location_from_a_cluster_that_came_back_first(self):
