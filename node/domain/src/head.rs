@@ -17,7 +17,7 @@ use crate::operation::ROLE_IDS_LEVEL;
 use crate::record::Digest;
 use crate::rejection::Rejection;
 use crate::role_ids;
-use crate::state::{Misfit, State};
+use crate::state::{FinalAnswer, Misfit, State};
 use crate::token::Token;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
@@ -45,6 +45,21 @@ impl Ask {
         let Times { log: stamp, clock, retention } = times;
         let Ask { credential, request, fingerprint, address, .. } = *self;
         Context { stamp, clock, retention, credential, address, request, fingerprint, vault: None, attempt: Attempt::default() }
+    }
+}
+
+impl State {
+    /// The answer to this request, if it changed nothing and never will.
+    #[must_use]
+    pub fn final_answer(&self, ask: &Ask, attempt: Attempt) -> Option<&FinalAnswer> {
+        let context = Context { attempt, ..ask.at(Times::at(self.stamp())) };
+        self.final_answers.find(context.answer_key()?, self.stamp())
+    }
+
+    /// Whether the request would be answered from a receipt or a final answer. It searches all receipts.
+    #[must_use]
+    pub fn has_answered(&self, ask: &Ask) -> bool {
+        self.final_answer(ask, Attempt::default()).is_some() || self.receipts.find(&ask.request).is_some()
     }
 }
 

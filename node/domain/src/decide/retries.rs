@@ -5,11 +5,10 @@
 
 use super::{Answer, Context, Decided, Desk, areas, decide_new, describe_briefly};
 use crate::batch::leaves_receipt;
-use crate::command::{Attempt, Command};
+use crate::command::Command;
 use crate::event::Event;
-use crate::head::Ask;
 use crate::identity::IdentityCommand;
-use crate::ids::{Revision, Stamp, Times};
+use crate::ids::{Revision, Stamp};
 use crate::keys::KeysAnswer;
 use crate::operation::{FINAL_ANSWERS_LEVEL, Operation};
 use crate::rejection::Rejection;
@@ -61,7 +60,7 @@ impl Context {
     }
 
     /// The key of this request's final answer. Reads have none.
-    fn answer_key(&self) -> Option<u64> {
+    pub(crate) fn answer_key(&self) -> Option<u64> {
         let credential = self.credential?;
         match (self.attempt.request_hash, self.fingerprint) {
             (Some(0), _) | (None, 0) => None,
@@ -87,21 +86,6 @@ impl Context {
         };
         let key = self.answer_key().filter(|_| is_authenticated && is_remembered());
         key.filter(|_| state.receipts.find(&self.request).is_none()).unwrap_or(0)
-    }
-}
-
-impl State {
-    /// The answer to this request, if it changed nothing and never will.
-    #[must_use]
-    pub fn final_answer(&self, ask: &Ask, attempt: Attempt) -> Option<&FinalAnswer> {
-        let context = Context { attempt, ..ask.at(Times::at(self.stamp())) };
-        self.final_answers.find(context.answer_key()?, self.stamp())
-    }
-
-    /// Whether the request would be answered from a receipt or a final answer. It searches all receipts.
-    #[must_use]
-    pub fn has_answered(&self, ask: &Ask) -> bool {
-        self.final_answer(ask, Attempt::default()).is_some() || self.receipts.find(&ask.request).is_some()
     }
 }
 
