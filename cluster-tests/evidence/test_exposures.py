@@ -157,5 +157,6 @@ class StoredCredentials(Case):
 
         self.assertEqual(until("the exposure is listed", listed), [(f"~connections/{self.app}", "open")])
         (entry,) = self.json("HOLDFAST_ENV= holdfast exposure list")["exposures"]
+        self.assertIn("rotate-root", entry["manual_reason"])
         self.sh(f"holdfast exposure sign-off {entry['environment']}:{entry['path']} --reason 'the database is gone'")
         self.assertEqual([state for _, state in listed()], ["signed-off"])

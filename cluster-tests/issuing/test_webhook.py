@@ -235,5 +235,7 @@ class KeyWebhookTest(unittest.TestCase):
         with cluster.holding("rotation: revoking", path):
             self.assertEqual(self.keys(path) - {self.value(path)}, {known})
             self.assertEqual(states(), ["rotating"])
+            cluster.run("exposure", "sign-off", path, "--reason=revoked by hand")
+            self.assertEqual(states(), ["signed-off"])
         cluster.wait_for_version(path, 2)
         self.assertEqual((self.keys(path), states()), ({self.value(path)}, []))

@@ -4,6 +4,7 @@ use node_domain::State;
 use node_domain::areas::exposures::ExposureCause;
 use node_domain::decide::Trigger;
 use node_domain::ids::PrincipalName;
+use node_domain::policy::vault_settings::{ADMINISTRATORS, DIRECTORIES};
 use node_domain::state::{Exposed, ValuePlace};
 use node_services::api::known_values::KnownValues;
 use proto::v1;
@@ -11,6 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// In the order of the list.
 const STATES: [&str; 6] = ["open", "rotating", "signed-off", "known", "deleted", "replaced"];
+/// Writing such a secret directly would change nothing in the system that accepts it.
+const STORED_CREDENTIALS: [(&str, &str); 2] = [
+    (ADMINISTRATORS, "the Vault API replaces it with database/rotate-root/NAME"),
+    (DIRECTORIES, "change it at the provider, and then in auth/MOUNT/config"),
+];
 
 /// The exposed values that are in use, or not revoked yet.
 pub(super) fn current(state: &State) -> Vec<v1::ExposedValue> {
@@ -68,6 +74,8 @@ fn entry(state: &State, place: ValuePlace<'_>, cause: &ExposureCause, stage: &st
     let ValuePlace { environment, secret, .. } = place;
     let is_pinned = state.is_rotated_only_by_name(environment, secret, true);
     let objection = state.custody(environment, secret).objection(Trigger::Schedule);
+    let stored = STORED_CREDENTIALS.into_iter().find(|(folder, _)| secret.path.as_str().starts_with(folder));
+    let objection = objection.map(|why| stored.map_or(why, |(_, remedy)| remedy));
     v1::ExposedValue {
         environment: environment.to_string(),
         path: secret.path.to_string(),

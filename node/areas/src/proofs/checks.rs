@@ -98,7 +98,7 @@ impl Scope<'_> {
             .filter(|alert| alert.last >= self.period.start && alert.first < self.period.end)
             .map(|alert| flaw(alert).map(|flaw| format!("Alert {} ({}) {flaw}.", alert.id, alert.kind.word())));
         let dropped = outbox.incomplete_until().filter(|until| *until >= self.period.start);
-        check(name, results, dropped.map(|_| "The cluster no longer keeps alerts that may be of this period.".to_owned()))
+        check(name, results, dropped.map(|_| "The cluster no longer keeps alerts that may be from this period.".to_owned()))
     }
 
     fn alert_delivery(&self) -> v1::ControlCheck {

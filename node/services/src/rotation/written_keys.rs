@@ -80,10 +80,10 @@ impl Rotator {
             severity: Severity::Critical,
             subject: format!("{environment}:{path} key rejected"),
             text: format!(
-                "{connection} rejects the key that readers of {path} in {environment} get: a rollback or a restore may have brought \
+                "{connection} rejects the key that readers of {path} in {environment} get: it may be mistyped, or a restore may have brought \
                  back a revoked one. `holdfast rotate now {path} -e {environment}` issues a new one"
             ),
-            manual: "alerts.md#a-secret-does-not-change",
+            manual: "databases.md#a-database-that-comes-back-from-a-backup",
         };
         concern.raise(&self.engine, "rotation").await
     }

@@ -3,7 +3,7 @@
 use super::break_glass::one_line;
 use crate::areas::AreaEvent;
 use crate::areas::exposures::{
-    Access, EXPOSURES_MAX, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, VersionId,
+    Access, EXPOSURES_MAX, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, ValueId, VersionId,
 };
 use crate::areas::offboarding::{ItemKind, Leaver};
 use crate::decide::{Answer, Context, Decided, Desk};
@@ -12,7 +12,8 @@ use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
 use crate::operation::{MAINTENANCE_LEVEL, Operation};
 use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
-use crate::state::State;
+use crate::secret::Version;
+use crate::state::{State, ValuePlace};
 
 type Events = Result<Vec<Event>, Rejection>;
 
@@ -79,9 +80,16 @@ fn sign_off(
     if let Some(expected) = expected.filter(|expected| *expected != secret.newest) {
         return Err(Rejection::conflict(path, secret.newest, expected));
     }
-    let open = state.exposures_of(secret).into_iter().filter(|exposed| exposed.sign_off.is_none());
-    let causes: Vec<ExposureCause> =
-        open.map(|exposed| exposed.cause.clone()).filter(|cause| wanted.is_empty() || wanted.contains(cause)).collect();
+    // The current value, or else the one whose revocation has not succeeded: nothing else would close that.
+    let open_causes = |version: &Version| {
+        let all = state.exposures_of_value(ValueId::of(secret.id, version));
+        let open = all.into_iter().filter(|exposed| exposed.sign_off.is_none()).map(|exposed| exposed.cause.clone());
+        (version.number, open.filter(|cause| wanted.is_empty() || wanted.contains(cause)).collect::<Vec<_>>())
+    };
+    let place = |version| ValuePlace { environment, secret, value: ValueId::of(secret.id, version) };
+    let unrevoked = secret.versions.iter().filter(|version| state.awaits_revocation(place(*version)));
+    let mut candidates = secret.live().into_iter().chain(unrevoked).map(open_causes);
+    let (number, causes) = candidates.find(|(_, causes)| !causes.is_empty()).unwrap_or_default();
     if causes.is_empty() || wanted.iter().any(|cause| !causes.contains(cause)) {
         return Err(Rejection::not_found("exposure", format!("of the current value of {path}")));
     }
@@ -92,8 +100,7 @@ fn sign_off(
         };
         involved.map_or(Ok(()), |name| check_independent(desk, name, (environment.as_str(), path.as_str())))?;
     }
-    let (environment, path, version) =
-        (environment.clone(), path.clone(), VersionId { secret: secret.id, number: secret.newest });
+    let (environment, path, version) = (environment.clone(), path.clone(), VersionId { secret: secret.id, number });
     Ok(vec![recorded(ExposuresEvent::SignedOff { environment, path, version, causes, reason })])
 }
 

@@ -106,18 +106,18 @@ impl State {
         }
     }
 
-    /// The secrets that have or had this value, by copy or promotion too. Of the Vault API's settings, only passwords are included.
+    /// The secrets that have or had this value, by copy or promotion too. Of the Vault API's settings, only credentials are included.
     #[must_use]
     pub fn places_of(&self, value: ValueId) -> Vec<ValuePlace<'_>> {
         let places = self.areas.exposures.copies_of(value).into_iter().filter_map(|value| {
             let (environment, secret) = self.find_secret(value.secret)?;
             Some(ValuePlace { environment, secret, value })
         });
-        let is_password = |place: &ValuePlace<'_>| {
+        let is_credential = |place: &ValuePlace<'_>| {
             self.members.level() >= EVIDENCE_LEVEL
                 && [ADMINISTRATORS, DIRECTORIES].iter().any(|folder| place.secret.path.as_str().starts_with(folder))
         };
-        places.filter(|place| is_password(place) || !is_setting(place.environment, &place.secret.path)).collect()
+        places.filter(|place| is_credential(place) || !is_setting(place.environment, &place.secret.path)).collect()
     }
 
     /// The value of a version. For one that is no longer kept: the values that it may have had, and that were written again or copied.
@@ -177,7 +177,7 @@ impl State {
         values.into_iter().filter(|value| self.version_with(*value).is_none()).map(|value| value.secret).collect()
     }
 
-    fn exposures_of_value(&self, value: ValueId) -> Vec<Exposed<'_>> {
+    pub(crate) fn exposures_of_value(&self, value: ValueId) -> Vec<Exposed<'_>> {
         let (known, mut newest) = (&self.areas.exposures, BTreeMap::<&ExposureCause, &Exposure>::new());
         for (cause, exposure) in known.copies_of(value).into_iter().flat_map(|copy| known.causes_of(copy)) {
             if newest.get(cause).is_none_or(|other| other.record < exposure.record) {
