@@ -17,6 +17,7 @@ pub mod certificates;
 pub mod clock;
 pub mod concern;
 pub mod config;
+pub mod connection_string;
 pub mod engine;
 pub mod failover;
 pub mod fault;

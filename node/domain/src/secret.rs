@@ -1,5 +1,6 @@
 //! A secret and its versions, as the state keeps them.
 
+pub mod field_names;
 pub mod sealed;
 mod selection;
 mod stored_about;

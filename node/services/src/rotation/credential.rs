@@ -1,7 +1,7 @@
 //! The value of a secret, as far as a rotation looks into it: a user, a password, other fields. All of it is overwritten when it is dropped.
 
-use super::connection_string::Part;
 use super::placement::{Change, Layout, Text, changed_text, part};
+use node_core::connection_string::Part;
 use prost::Message;
 use proto::v1;
 use storage_crypto::secret_bytes::SecretBytes;

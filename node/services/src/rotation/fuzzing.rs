@@ -1,8 +1,8 @@
 //! The entry points of the fuzz targets for connection strings and for the replies of targets that issue keys.
 
-use super::connection_string::Part;
 use super::placement::{Change, changed_text, part};
 pub use node_adapters::keys_in_reply;
+use node_core::connection_string::Part;
 
 /// What a rotation to `password` and `user` makes of a value without fields; `None` if it refuses.
 #[must_use]

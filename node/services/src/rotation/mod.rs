@@ -8,11 +8,9 @@ mod agreement;
 mod answering;
 mod beginning;
 pub mod calendar;
-mod connection_string;
 mod credential;
 pub(crate) mod daily;
 mod drawing;
-mod field_names;
 #[doc(hidden)]
 pub mod fuzzing;
 pub(crate) mod issuer;

@@ -1,9 +1,9 @@
 //! Where a value holds its password and its user, and the value with both replaced. The place is named or unambiguous, or the rotation fails:
 //! a guess would leave clients a dead password, or leave a leaked one in use.
 
-use super::connection_string::{ConnectionString, Part};
-use super::field_names::{is_secret, is_user, is_user_or_address};
+use node_core::connection_string::{ConnectionString, Part};
 use node_core::engine::rules::TEXT_FIELDS;
+use node_domain::secret::field_names::{is_secret, is_user, is_user_or_address};
 use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 

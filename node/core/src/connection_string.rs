@@ -21,14 +21,14 @@ const KEYS: [(&str, Part); 7] = [
 ];
 
 /// A text with at least one user or password in it.
-pub(super) struct ConnectionString<'a> {
+pub struct ConnectionString<'a> {
     text: &'a str,
     /// In order, and without overlaps.
     spans: Vec<Span>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Part {
+pub enum Part {
     User,
     Password,
 }
@@ -42,7 +42,7 @@ struct Span {
 
 impl<'a> ConnectionString<'a> {
     /// Understands URLs, parameters as in libpq, JDBC and ADO.NET, and the `user:password@tcp(host)` of Go's MySQL driver.
-    pub(super) fn parse(text: &'a str) -> Option<ConnectionString<'a>> {
+    pub fn parse(text: &'a str) -> Option<ConnectionString<'a>> {
         let line = text.trim_end();
         if line.len() > BYTES_MAX || line.contains('\n') || line.starts_with(['{', '[']) {
             return None;
@@ -63,7 +63,7 @@ impl<'a> ConnectionString<'a> {
     }
 
     /// The users or the passwords in it, decoded.
-    pub(super) fn values(&self, part: Part) -> impl Iterator<Item = Zeroizing<String>> {
+    pub fn values(&self, part: Part) -> impl Iterator<Item = Zeroizing<String>> {
         self.spans.iter().filter(move |span| span.part == part).map(|span| self.value(span))
     }
 
@@ -71,7 +71,7 @@ impl<'a> ConnectionString<'a> {
     ///
     /// # Errors
     /// When a new value contains a character that this form cannot hold.
-    pub(super) fn replace(&self, changes: &[(Part, &str, &str)]) -> Result<Zeroizing<String>, String> {
+    pub fn replace(&self, changes: &[(Part, &str, &str)]) -> Result<Zeroizing<String>, String> {
         let room: usize = changes.iter().map(|(_, _, new)| 3 * new.len() * self.spans.len()).sum();
         let (mut text, mut done) = (Zeroizing::new(String::with_capacity(self.text.len() + room)), 0);
         for span in &self.spans {

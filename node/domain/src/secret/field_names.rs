@@ -10,17 +10,22 @@ const USER_ENDINGS: [&str; 2] = ["user", "username"];
 const ADDRESS_ENDINGS: [&str; 11] =
     ["host", "hostname", "server", "address", "port", "database", "dbname", "db", "schema", "engine", "sslmode"];
 
-pub(super) fn is_secret(name: &str) -> bool {
+/// Whether it holds a credential that a rotation may replace.
+#[must_use]
+pub fn is_secret(name: &str) -> bool {
     let last_word = name.rsplit(|character: char| !character.is_alphanumeric()).next().unwrap_or_default();
     ends_with(name, &SECRET_ENDINGS) || SECRET_WORDS.iter().any(|word| last_word.eq_ignore_ascii_case(word))
 }
 
-pub(super) fn is_user(name: &str) -> bool {
+/// Whether it names the user of a login.
+#[must_use]
+pub fn is_user(name: &str) -> bool {
     ends_with(name, &USER_ENDINGS)
 }
 
 /// Such a field may equal a weak password, like `postgres`, without being a copy of it.
-pub(super) fn is_user_or_address(name: &str) -> bool {
+#[must_use]
+pub fn is_user_or_address(name: &str) -> bool {
     is_user(name) || ends_with(name, &ADDRESS_ENDINGS)
 }
 
