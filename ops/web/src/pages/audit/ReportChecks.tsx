@@ -9,6 +9,8 @@ export interface ControlCheck {
   failed: number;
   failures: string[];
   not_covered: string;
+  /** A remark that does not change the verdict. */
+  caveat?: string;
 }
 
 const ASSERTIONS: Record<string, string> = {
@@ -37,7 +39,16 @@ export function ReportChecks({ checks, isComplete }: { checks: ControlCheck[]; i
         Assertion: ({ name }) => ASSERTIONS[name] ?? name,
         Verdict: (check) => <Verdict check={check} isComplete={isComplete} />,
         Failed: ({ failed, examined }) => `${number(failed)}\u00a0of\u00a0${number(examined)}`,
-        "First finding": ({ failures, not_covered }) => <Message text={failures[0] ?? not_covered} />,
+        "First finding": ({ failures, not_covered, caveat }) => (
+          <>
+            <Message text={failures[0] ?? not_covered} />
+            {caveat && (
+              <small class="muted">
+                <Message text={caveat} />
+              </small>
+            )}
+          </>
+        ),
       }}
     />
   );

@@ -7,7 +7,7 @@ import { Card, Notice } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
 import { count } from "../../lib/format";
 import { asError, useQuery } from "../../lib/hooks";
-import { ExposureTable, keyOf, placeOf, type ExposedValue, type ExposureList } from "../posture/Exposures";
+import { ExposureTable, mayStillWork, keyOf, placeOf, type ExposedValue, type ExposureList } from "../posture/Exposures";
 import { hasAccessLeft, type Inventory } from "./inventory";
 
 const ROTATION_POLL_MS = 3000;
@@ -51,8 +51,10 @@ function Values({ inventory, list }: { inventory: Inventory; list: ExposureList 
   const open = list.exposures.filter(({ state }) => ["open", "known", "rotating"].includes(state));
   const { may } = useViewer();
   const rotatable = open.filter(
-    ({ state, manual_reason, environment, path }) => state !== "rotating" && !manual_reason && may("update", environment, path),
+    ({ state, manual_reason, environment, path }) =>
+      path && state !== "rotating" && !manual_reason && may("update", environment, path),
   );
+  const unrevoked = list.exposures.filter(mayStillWork).length;
   const isRotating = open.some(({ state }) => state === "rotating");
   useEffect(() => {
     // Every request is an audit record, so only a visible tab polls, and only during a rotation.
@@ -61,7 +63,11 @@ function Values({ inventory, list }: { inventory: Inventory; list: ExposureList 
   }, [isRotating]);
   return (
     <div class="stack">
-      {open.length === 0 && !inventory.remaining && !list.coverage && <Notice tone="good" title="This offboarding is complete" />}
+      {open.length === 0 && !inventory.remaining && !list.coverage && (
+        <Notice tone="good" title="This offboarding is complete">
+          {unrevoked > 0 && <p>Holdfast did not see the old value revoked for {count(unrevoked, "entry", "entries")} below.</p>}
+        </Notice>
+      )}
       <ExposureTable {...list} />
       {rotatable.length > 0 && (
         <div class="actions">

@@ -1,13 +1,15 @@
-import { api, change } from "../../api/client";
+import { api, call, refresh } from "../../api/client";
 import { useViewer } from "../../api/session";
+import { warn } from "../../api/warnings";
 import { CoverageNotice, type Coverage } from "../../components/Coverage";
 import { DialogButton, FormDialog } from "../../components/Dialog";
-import { Field } from "../../components/Form";
+import { Checkboxes, Field } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, EnvironmentBadge, Message } from "../../components/Text";
-import { useQuery } from "../../lib/hooks";
+import { count } from "../../lib/format";
+import { asError, useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { PosturePage } from "./PosturePage";
 
@@ -18,6 +20,8 @@ export interface ExposedValue {
   cause: string;
   detail: string;
   state: string;
+  /** Whether Holdfast recorded the revocation of the old value in the rotation target. */
+  revoked?: boolean;
   manual_reason: string;
   signed_off_by: string;
   sign_off_reason: string;
@@ -30,37 +34,84 @@ export interface ExposureList {
 
 export const placeOf = ({ environment, path }: ExposedValue): string => `${environment}:${path}`;
 export const keyOf = (entry: ExposedValue): string => `${placeOf(entry)} ${entry.cause}`;
+export const mayStillWork = ({ state, revoked }: ExposedValue): boolean => !revoked && ["replaced", "deleted"].includes(state);
+
+const signOff = ({ environment, path, version, cause }: ExposedValue, reason: string) =>
+  call("POST", api`/environments/${environment}/exposures/sign-off/${path}`, { body: { version, causes: [cause], reason } });
+
+function ReasonField() {
+  return <Field label="Reason" name="reason" hint="It is recorded in the audit log with your name." required />;
+}
 
 function SignOff(entry: ExposedValue) {
-  const { environment, path, version, cause, state } = entry;
-  if (!useViewer().may("governance", environment) || state !== "open") return null;
+  const { environment, path, state } = entry;
+  if (!useViewer().may("governance", environment) || !path || !["open", "rotating"].includes(state)) return null;
   return (
     <DialogButton label="Sign off" about={placeOf(entry)}>
       <FormDialog
-        title={`Keep the exposed value of ${path}?`}
+        title={`Sign off the exposed value of ${path}?`}
         submit="Sign off"
-        onSubmit={(form) =>
-          change("POST", api`/environments/${environment}/exposures/sign-off/${path}`, {
-            version,
-            causes: [cause],
-            reason: form.text("reason"),
-          }).then(() => `Signed off ${placeOf(entry)}.`)
-        }
+        onSubmit={async (form) => {
+          await signOff(entry, form.text("reason"));
+          refresh();
+          return `Signed off ${placeOf(entry)}.`;
+        }}
       >
-        <p>It stays in use in {environment}. Copies in other secrets stay open.</p>
-        <Field label="Reason" name="reason" hint="It is recorded in the audit log with your name." required />
+        <p>You accept that it may still work in {environment}. Copies in other secrets stay open.</p>
+        <ReasonField />
       </FormDialog>
     </DialogButton>
   );
 }
 
-function Detail({ detail, state, manual_reason, signed_off_by, sign_off_reason }: ExposedValue) {
+async function signOffEach(entries: ExposedValue[], reason: string): Promise<string> {
+  if (entries.length === 0) throw new Error("Choose at least one value.");
+  const failures: string[] = [];
+  for (const entry of entries)
+    await signOff(entry, reason).catch((error: unknown) =>
+      failures.push(`${placeOf(entry)} was not signed off: ${asError(error).message}`),
+    );
+  warn("sign-off", failures);
+  refresh();
+  return `Signed off ${entries.length - failures.length} of ${count(entries.length, "value")}.`;
+}
+
+function BulkSignOff({ exposures }: ExposureList) {
+  const { may } = useViewer();
+  const open = exposures.filter(({ state, environment, path }) => state === "open" && path && may("governance", environment));
+  if (open.length < 2) return null;
+  const keys = open.map(keyOf);
+  return (
+    <div class="actions">
+      <DialogButton label="Sign off several">
+        <FormDialog
+          title="Sign off these exposed values?"
+          submit="Sign off"
+          onSubmit={(form) =>
+            signOffEach(
+              open.filter((entry) => form.all("entries").includes(keyOf(entry))),
+              form.text("reason"),
+            )
+          }
+        >
+          <p>You accept that the chosen values may still work.</p>
+          <Checkboxes label="Open values" name="entries" options={keys} initial={keys} />
+          <ReasonField />
+        </FormDialog>
+      </DialogButton>
+    </div>
+  );
+}
+
+function Detail(entry: ExposedValue) {
+  const { detail, state, manual_reason, signed_off_by, sign_off_reason } = entry;
   return (
     <>
       {detail}
       <small class="muted">
         {state === "signed-off" && `Signed off by ${signed_off_by}: ${sign_off_reason}`}
         {state === "open" && manual_reason && <Message text={`Replace it by hand: ${manual_reason}.`} />}
+        {mayStillWork(entry) && "Holdfast did not see the old value revoked."}
       </small>
     </>
   );
@@ -75,13 +126,15 @@ export function ExposureTable({ exposures, coverage }: ExposureList) {
         rowKey={keyOf}
         empty={<Empty icon="eye" title="No value in use was found" />}
         columns={{
-          Secret: ({ environment, path }) => <a href={href(`secrets/${environment}/${path}`)}>{path}</a>,
+          Secret: ({ environment, path }) =>
+            path ? <a href={href(`secrets/${environment}/${path}`)}>{path}</a> : "removed secrets",
           Environment: ({ environment }) => <EnvironmentBadge name={environment} />,
-          State: ({ state }) => <Badge>{state}</Badge>,
+          State: ({ state, revoked }) => (revoked ? <Badge tone="good">revoked</Badge> : <Badge>{state}</Badge>),
           Detail: (entry) => <Detail {...entry} />,
           Actions: (entry) => <SignOff {...entry} />,
         }}
       />
+      <BulkSignOff exposures={exposures} />
       <CoverageNotice coverage={coverage} />
     </>
   );
