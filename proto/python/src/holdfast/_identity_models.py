@@ -85,7 +85,11 @@ class Inventory:
 
 @dataclass(frozen=True)
 class ExposedValue:
-    """`state` is `open`, `rotating`, `signed-off`, `replaced`, `deleted`, or `known` before a person leaves."""
+    """`state` is `open`, `rotating`, `signed-off`, `replaced`, `deleted`, or `known` before a person leaves.
+
+    `revoked` is true if Holdfast recorded the revocation of the old value. Otherwise a replaced or deleted value may still work.
+    `environment` and `path` are empty in the entry for secrets that no longer exist.
+    """
 
     environment: str
     path: str
@@ -96,3 +100,4 @@ class ExposedValue:
     manual_reason: str
     signed_off_by: str
     sign_off_reason: str
+    revoked: bool = False

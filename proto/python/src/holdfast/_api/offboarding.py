@@ -38,7 +38,8 @@ class AsyncOffboarding:
     async def exposures(self, name: str | None = None) -> AuditList[ExposedValue]:
         """The values that the person has read or entered. Without a name, all exposed values that are in use."""
         answer = await self._transport.call("GET", f"/exposures{_wire.query({'person': name})}")
-        return AuditList((parse(ExposedValue, one) for one in answer["exposures"]), answer.get("coverage"))
+        values = (parse(ExposedValue, one, revoked=one.get("revoked", False)) for one in answer["exposures"])
+        return AuditList(values, answer.get("coverage"))
 
     async def sign_off(self, exposure: ExposedValue, *, reason: str) -> None:
         """Accepts that an exposed value stays in use. Fails if the secret has changed since it was listed."""
