@@ -26,7 +26,8 @@ use storage::{planted, snapshot};
 /// 13: a new TTL never applies to existing versions.
 /// 14: exposures are recorded.
 /// 15: refusals of changes are final.
-const LEVEL: u32 = 15;
+/// 16: fingerprints of credentials, and revocations.
+const LEVEL: u32 = 16;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);

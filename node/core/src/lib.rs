@@ -18,6 +18,7 @@ pub mod clock;
 pub mod concern;
 pub mod config;
 pub mod connection_string;
+pub mod credentials;
 pub mod engine;
 pub mod failover;
 pub mod fault;

@@ -310,7 +310,9 @@ impl Event {
         /// Names, numbers and lengths of any event.
         const FIXED: usize = 1536;
         let varying = match self {
-            Event::SecretVersionAdded { sealed, about, .. } => sealed.payload_bytes() + about.size_hint(),
+            Event::SecretVersionAdded { sealed, about, .. } => {
+                sealed.payload_bytes() + sealed.reuse.size_hint() + about.size_hint()
+            }
             Event::SecretMetadataChanged { about, .. } => about.size_hint(),
             Event::EnvironmentCreated { description, wrapped_key, .. } => description.len() + wrapped_key.len(),
             Event::TokenCreated { token } => token.varying_bytes(),
@@ -349,7 +351,7 @@ impl Event {
                     path: path.clone(),
                     secret: *secret,
                     version: *version,
-                    sealed: Sealed { payload: None, reuse: None, checked: None, seal: sealed.seal.clone() },
+                    sealed: Sealed { payload: None, reuse: Default::default(), checked: None, seal: sealed.seal.clone() },
                     expires: *expires,
                     oldest_kept: *oldest_kept,
                     about: about.clone(),

@@ -1,20 +1,22 @@
 //! A secret and its versions, as the state keeps them.
 
 pub mod field_names;
+pub mod fingerprints;
 pub mod sealed;
 mod selection;
 mod stored_about;
+mod version;
 
 pub use selection::{Expectation, Selection};
 pub use stored_about::StoredAbout;
+pub use version::{OptionalStamp, Version, VersionState};
 
 use crate::compact_tree::{CompactTree, Keyed};
-use crate::ids::{PrincipalName, Revision, SecretId, SecretPath, Stamp};
+use crate::ids::{SecretId, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::LIFECYCLE_LEVEL;
 use crate::record::Summand;
 use crate::rejection::Rejection;
-use sealed::SealRef;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -75,52 +77,8 @@ pub struct About {
     pub ttl_ms: Option<u64>,
 }
 
-/// One version.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Version {
-    /// From 1; each is one more than the one before.
-    pub number: u64,
-    /// Live, deleted or destroyed.
-    pub state: VersionState,
-    /// When it was made.
-    pub created: Stamp,
-    /// Who made it.
-    pub created_by: PrincipalName,
-    /// When it ends, or when its type wants it rotated: [`Secret::end_of`] and [`Secret::due_of`] tell which.
-    pub expires: Option<Stamp>,
-    /// Which bytes it is.
-    pub seal: SealRef,
-    /// A keyed hash of the value that is the same in every environment, where one was taken.
-    pub reuse: Option<[u8; 16]>,
-    /// The record that made it.
-    pub index: Revision,
-}
-
 // These two are most of a large state. The allocator's size classes are 96, 112, 128 and 160 bytes, and an `Arc` adds 16 to a secret.
 const _: () = assert!(size_of::<Secret>() <= 80 && size_of::<Version>() <= 128);
-
-/// Whether a version can be read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum VersionState {
-    /// It can.
-    Live,
-    /// Hidden; can be brought back.
-    Deleted,
-    /// Its bytes and key are gone.
-    Destroyed,
-}
-
-impl VersionState {
-    /// The word people read.
-    #[must_use]
-    pub fn word(self) -> &'static str {
-        match self {
-            VersionState::Live => "live",
-            VersionState::Deleted => "deleted",
-            VersionState::Destroyed => "destroyed",
-        }
-    }
-}
 
 /// The type of a secret decides when a new version is due for rotation (R2.1). It never makes one unreadable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -323,19 +281,19 @@ impl Secret {
     /// When a version stops being readable: only where somebody said how long it lasts.
     #[must_use]
     pub fn end_of(&self, version: &Version) -> Option<Stamp> {
-        version.expires.filter(|_| !self.is_due_only(version))
+        version.expires.get().filter(|_| !self.is_due_only(version))
     }
 
     /// When a version is due for rotation by its type; it stays readable.
     #[must_use]
     pub fn due_of(&self, version: &Version) -> Option<Stamp> {
-        version.expires.filter(|_| self.is_due_only(version))
+        version.expires.get().filter(|_| self.is_due_only(version))
     }
 
     /// Whether `expires` came from a type. Without a length of its own a secret has never had another end. With one, the versions from
     /// before are those that last exactly as long as a type says: their record came less than a millisecond after their decision.
     fn is_due_only(&self, version: &Version) -> bool {
-        let (Some(expires), Some(chosen_ms)) = (version.expires, self.about.ttl_ms) else { return true };
+        let (Some(expires), Some(chosen_ms)) = (version.expires.get(), self.about.ttl_ms) else { return true };
         let lasts_us = expires.0.saturating_sub(version.created.0);
         let lasts_ms = lasts_us.div_ceil(1000);
         // The earliest builds stored a TTL without `CHOSEN_US`, so an unmarked version of exactly that length expires.
@@ -349,8 +307,8 @@ impl Secret {
             for version in &mut self.versions {
                 let end = version.created.plus_ms(ttl_ms);
                 let marked = Stamp(end.0 - DUE_ONLY_US);
-                if version.expires.is_some_and(|due| (marked..=end).contains(&due)) {
-                    version.expires = Some(marked);
+                if version.expires.get().is_some_and(|due| (marked..=end).contains(&due)) {
+                    version.expires = Some(marked).into();
                 }
             }
         }

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use node_domain::event::Cause;
 use node_domain::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
-use node_domain::sealed::{SealRef, Sealed};
+use node_domain::sealed::{Fingerprints, SealRef, Sealed};
 use node_domain::secret::AboutChange;
 use node_domain::{Decision, Event, State};
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -71,7 +71,7 @@ fn added(id: u64, version: u64) -> Event {
         path: SecretPath::parse(&format!("service-{id:04}/password")).unwrap(),
         secret: SecretId(id),
         version,
-        sealed: Sealed { seal, payload: None, reuse: digest.first_chunk::<16>().copied(), checked: None },
+        sealed: Sealed { seal, payload: None, reuse: Fingerprints::Unparsed(*digest.first_chunk().unwrap()), checked: None },
         expires: None,
         oldest_kept: 1,
         about: AboutChange::default(),
@@ -102,6 +102,8 @@ fn values_whose_shortened_fingerprints_collide_are_not_reported_as_reused() {
     let staging = EnvironmentName::parse("staging").unwrap();
     let mut version = state.held_version(&production(), SecretId(1), 1).unwrap().clone();
     assert_eq!(state.reused_elsewhere(&staging, &version), Some(&production()));
-    version.reuse.as_mut().unwrap()[15] ^= 1;
+    let mut other = version.reuse.whole().unwrap();
+    other[15] ^= 1;
+    version.reuse = Fingerprints::Unparsed(other);
     assert_eq!(state.reused_elsewhere(&staging, &version), None);
 }

@@ -1,4 +1,4 @@
-//! Connection strings, whose user and password a rotation replaces in place.
+//! Connection strings, whose user and password a rotation replaces in place, and the search for the credentials in any value.
 
 use crate::input::text;
 
@@ -6,6 +6,10 @@ const PASSWORD: &str = "NewPassw0rd";
 
 /// A rotation refuses the value, or the result has the new password.
 pub(super) fn run(bytes: &[u8]) {
+    for is_structured in [false, true] {
+        let found = node_core::credentials::fingerprints(bytes, is_structured, &|part| (part.len() as u128).to_le_bytes());
+        assert!(!found.primary().is_empty(), "every value has a credential, or is one");
+    }
     if let Some(rotated) = node::fuzzing::rotated(text(bytes), PASSWORD, "second") {
         assert!(rotated.contains(PASSWORD), "the new password is missing");
     }
@@ -22,6 +26,8 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
         "Server=db;User Id=app;Pwd=\"old\";",
         "app:old@tcp(db:3306)/shop",
         "cache:6379,password=old,ssl=true",
+        r#"{"db": {"password": "old"}, "keys": ["a=b\ntoken: c"]}"#,
+        "A='b' # c\n-----BEGIN PRIVATE KEY-----\nabc\n-----END PRIVATE KEY-----",
     ];
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
 }

@@ -3,6 +3,7 @@
 use node_domain::State;
 use node_domain::areas::break_glass::{ExposureKey, Incident};
 use node_domain::ids::Stamp;
+use node_domain::state::{Exposed, ExposureView};
 use node_services::health::Indicator;
 use node_services::health::indicators::{pass, warn};
 
@@ -38,8 +39,8 @@ fn problems(state: &State, incident: &Incident, now: Stamp) -> Vec<String> {
     overdue.into_iter().chain(unfinished).collect()
 }
 
-/// Posture lists exposed values that are current. A clean-up also waits for grace periods, destinations and destroyed secrets.
+/// Posture lists exposed values that are in use. A clean-up also waits for grace periods, destinations and destroyed secrets.
 fn is_in_posture(state: &State, key: &ExposureKey) -> bool {
     let secret = state.environment(&key.environment).ok().and_then(|home| home.secret_by_id(key.secret));
-    secret.is_some_and(|secret| state.exposures_of(secret).iter().any(|exposed| exposed.sign_off.is_none()))
+    secret.is_some_and(|secret| ExposureView::public(state).of_secret(&key.environment, secret).iter().any(Exposed::is_open))
 }

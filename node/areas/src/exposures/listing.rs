@@ -4,8 +4,9 @@ use node_domain::State;
 use node_domain::areas::exposures::ExposureCause;
 use node_domain::decide::Trigger;
 use node_domain::ids::PrincipalName;
+use node_domain::policy::Asking;
 use node_domain::policy::vault_settings::{ADMINISTRATORS, DIRECTORIES};
-use node_domain::state::{Exposed, ValuePlace};
+use node_domain::state::{Exposed, ExposureView, Standing, ValuePlace};
 use node_services::api::known_values::KnownValues;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,55 +19,79 @@ const STORED_CREDENTIALS: [(&str, &str); 2] = [
     (DIRECTORIES, "change it at the provider, and then in auth/MOUNT/config"),
 ];
 
-/// The exposed values that are in use, or not revoked yet.
-pub(super) fn current(state: &State) -> Vec<v1::ExposedValue> {
-    let current =
-        state.exposures(|_| true).into_iter().filter(|(place, _)| place.is_current() || state.awaits_revocation(*place));
-    sorted(current.map(|(place, exposed)| recorded(state, place, exposed)).collect())
+/// The checklist of one person, or else the exposed values that are in use. With it, why this caller's list may be incomplete.
+pub(super) fn entries(
+    state: &State,
+    asking: &Asking<'_>,
+    person: Option<&BTreeMap<PrincipalName, KnownValues>>,
+) -> (Vec<v1::ExposedValue>, Option<&'static str>) {
+    let view = ExposureView::of(state, asking);
+    let wanted =
+        |cause: &ExposureCause| person.is_none_or(|known| cause.principal().is_some_and(|name| known.contains_key(name)));
+    let listed = view.list(wanted).into_iter().filter(|exposed| person.is_some() || exposed.standing.is_in_use());
+    let mut entries: Vec<_> = listed.map(|exposed| recorded(state, exposed)).collect();
+    if let Some(known) = person {
+        entries.extend(unrecorded(state, &view, known));
+        entries.extend(state.causes_of_removed_secrets().into_iter().filter(|cause| wanted(cause)).map(|cause| {
+            v1::ExposedValue {
+                cause: cause.to_string(),
+                detail: "they knew values of secrets that no longer exist".to_owned(),
+                state: "deleted".to_owned(),
+                ..Default::default()
+            }
+        }));
+    }
+    (sorted(entries), view.gap(wanted))
 }
 
-/// What the logins of one person know, and what has become of it since they left.
-pub(super) fn checklist(state: &State, known: &BTreeMap<PrincipalName, KnownValues>) -> Vec<v1::ExposedValue> {
-    let theirs = state.exposures(|cause| cause.principal().is_some_and(|name| known.contains_key(name)));
-    let mut entries: Vec<_> = theirs.into_iter().map(|(place, exposed)| recorded(state, place, exposed)).collect();
+/// What the logins of a person know who has not left yet.
+fn unrecorded(state: &State, view: &ExposureView<'_>, known: &BTreeMap<PrincipalName, KnownValues>) -> Vec<v1::ExposedValue> {
+    let mut entries = Vec::new();
     for (login, values) in known {
         let (cause, who) = (ExposureCause::Leaver(login.clone()), state.label(login));
         for (value, access) in values.iter().filter(|(value, _)| !state.is_exposed_by(**value, &cause)) {
-            let places =
-                state.places_of(*value).into_iter().filter(|place| place.is_current() || state.awaits_revocation(*place));
+            let places = view.uses_of(*value).into_iter();
             entries.extend(places.map(|place| entry(state, place, &cause, "known", format!("{who} {} it", access.word()))));
         }
     }
-    sorted(entries)
+    entries
 }
 
 /// Keeps one entry for each secret and cause.
 fn sorted(mut entries: Vec<v1::ExposedValue>) -> Vec<v1::ExposedValue> {
     let key = |entry: &v1::ExposedValue| (entry.environment.clone(), entry.path.clone(), entry.cause.clone());
-    entries.sort_by_cached_key(|entry| (STATES.iter().position(|state| *state == entry.state), key(entry)));
+    entries.sort_by_cached_key(|entry| (entry.revoked, STATES.iter().position(|state| *state == entry.state), key(entry)));
     let mut listed = BTreeSet::new();
     entries.retain(|entry| listed.insert(key(entry)));
     entries
 }
 
-fn recorded(state: &State, place: ValuePlace<'_>, Exposed { cause, exposure, sign_off }: Exposed<'_>) -> v1::ExposedValue {
+fn recorded(state: &State, Exposed { place, standing, cause, exposure, sign_off }: Exposed<'_>) -> v1::ExposedValue {
     let (rotation, id) = (state.rotation().of(place.environment), &place.secret.id);
-    let is_running = rotation.runs.get(id).is_some_and(|run| !run.is_finished() && !run.is_given_up);
+    let is_unrevoked = standing == Standing::Unrevoked;
+    let is_running = rotation.runs.get(id).is_some_and(|run| (is_unrevoked || !run.is_finished()) && !run.is_given_up);
     let stage = match sign_off {
-        None if state.awaits_revocation(place) => "rotating",
-        Some(_) if state.awaits_revocation(place) => "signed-off",
-        _ if place.secret.live().is_none() => "deleted",
-        _ if !place.is_current() => "replaced",
+        _ if !standing.is_in_use() && place.secret.live().is_none() => "deleted",
+        _ if !standing.is_in_use() => "replaced",
         Some(_) => "signed-off",
         None if is_running || rotation.wishes.contains_key(id) => "rotating",
         None => "open",
     };
+    let mut entry = entry(state, place, cause, stage, cause.describe(exposure.access, |name| state.label(name)));
+    if is_unrevoked {
+        entry.detail.push_str("; readers no longer get it, but it is not revoked");
+    }
+    if is_unrevoked && !is_running && !state.is_revoked_by_rotation(place) {
+        "no rotation will revoke the old value, so revoke it in the rotation target and sign it off"
+            .clone_into(&mut entry.manual_reason);
+    }
     v1::ExposedValue {
+        revoked: standing == Standing::Revoked,
         opened_at_ms: exposure.since.as_ms(),
         signed_off_by: sign_off.map(|signed| state.label(&signed.by)).unwrap_or_default(),
         signed_off_at_ms: sign_off.map_or(0, |signed| signed.at.as_ms()),
         sign_off_reason: sign_off.map(|signed| signed.reason.clone()).unwrap_or_default(),
-        ..entry(state, place, cause, stage, cause.describe(exposure.access, |name| state.label(name)))
+        ..entry
     }
 }
 

@@ -1,5 +1,6 @@
 //! Exposed values: their list, sign-offs, and the leader's searches of the audit log. The rules are in `node-domain`.
 
+mod backfill;
 mod listing;
 mod service;
 mod summary;
@@ -27,6 +28,6 @@ impl Feature for Exposures {
     }
 
     fn tasks(&self) -> Vec<BackgroundTask> {
-        vec![Box::pin(task::run(self.0.clone()))]
+        vec![Box::pin(task::run(self.0.clone())), Box::pin(backfill::run(self.0.clone()))]
     }
 }

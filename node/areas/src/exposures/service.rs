@@ -35,21 +35,23 @@ impl ExposuresService {
             done.view.state.environment(&convert::environment(&message.environment)?)?;
         }
         let view = settled(&self.0).await;
-        let (mut exposures, mut covered) = if message.person.is_empty() {
+        let (mut covered, known) = if message.person.is_empty() {
             let mut covered = v1::Coverage { complete: true, to_ms: view.state.stamp().as_ms(), ..Default::default() };
-            if let Some(why) = view.state.exposure_gap() {
-                let gap = v1::CoverageGap { kind: "missing".to_owned(), text: why.to_owned(), ..Default::default() };
-                coverage::add_gap(&mut covered, gap);
-            }
-            (offloaded(move || Ok(listing::current(&view.state))).await?, covered)
+            view.state.exposure_gap().into_iter().for_each(|why| known_values::add_gap(&mut covered, why));
+            (covered, None)
         } else {
             let logins = people::logins(&self.0, &caller, &view.state, &message.person, Reach::Archive).await?;
             let (covered, mut known) = (known_values::covered(&self.0, &logins, 0).await?, BTreeMap::new());
             for login in &logins {
                 known.insert(login.clone(), known_values::of(&self.0, login, Stamp(0)).await?);
             }
-            (offloaded(move || Ok(listing::checklist(&view.state, &known))).await?, covered)
+            (covered, Some(known))
         };
+        // The search may have seen a newer state.
+        let (token, view) = (caller.token_of_answer(&done.view)?.clone(), self.0.view());
+        let listed = offloaded(move || Ok(listing::entries(&view.state, &caller.asking(&view, &token), known.as_ref())));
+        let (mut exposures, gap) = listed.await?;
+        gap.into_iter().for_each(|why| known_values::add_gap(&mut covered, why));
         exposures.retain(|entry| message.environment.is_empty() || entry.environment == message.environment);
         let omitted = exposures.len().saturating_sub(PAGE_SIZE) as u64;
         if omitted > 0 {

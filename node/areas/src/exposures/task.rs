@@ -54,7 +54,8 @@ pub(crate) async fn settled(services: &ServiceContext) -> Arc<View> {
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     loop {
         let view = services.view();
-        if view.state.areas().exposures.pending().next().is_none() || deadline <= Instant::now() {
+        let is_settled = view.state.areas().exposures.pending().next().is_none() && !view.state.has_unparsed_values();
+        if is_settled || deadline <= Instant::now() {
             return view;
         }
         sleep(SETTLE_POLL).await;

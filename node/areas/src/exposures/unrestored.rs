@@ -30,15 +30,17 @@ async fn search(services: &ServiceContext, names: &BTreeSet<PrincipalName>, know
     let mut search =
         UnrestoredSearch::new(services.archive.clone(), Box::new(move |leaf| actors.contains(leaf.actor)), false).await?;
     while let Some(found) = search.next(BATCH_SIZE).await? {
-        known.extend(found.iter().filter_map(|(_, leaf)| read_value(&view.state, leaf)).map(|value| (value, Access::Read)));
+        known.extend(
+            found.iter().filter_map(|(_, leaf)| read_values(&view.state, leaf)).flatten().map(|value| (value, Access::Read)),
+        );
     }
     Ok(())
 }
 
-fn read_value(state: &State, leaf: &[u8]) -> Option<ValueId> {
+fn read_values(state: &State, leaf: &[u8]) -> Option<Vec<ValueId>> {
     let leaf = Leaf::decode(leaf).ok()?;
     let is_read = leaf.outcome == Outcome::Done && Access::of(leaf.operation) == Some(Access::Read);
     let version = state.held_version(&EnvironmentName::parse(leaf.environment).ok()?, SecretId(leaf.secret), leaf.version)?;
     // The new timeline gives out the ids of lost secrets again.
-    (is_read && version.created.0 <= leaf.stamp_us).then(|| ValueId::of(SecretId(leaf.secret), version))
+    (is_read && version.created.0 <= leaf.stamp_us).then(|| ValueId::all_in(SecretId(leaf.secret), version).collect())
 }

@@ -82,11 +82,13 @@ impl<'a> Timings<'a> {
             let due = calendar.opening(calendar.due_of(rotation, expiry, secret)?);
             Some((due, now >= due && now >= calendar.late_from(due)))
         });
-        let stage = |date| expiry.stage_before(date, (secret.about.kind, version.created), now);
+        let stage = |date, start| expiry.stage_before(date, (secret.about.kind, start), now);
         match (scheduled, secret.end_of(version)) {
             (Some((due, is_late)), end) if end.is_none_or(|end| due <= end) => Timing::Scheduled(due, is_late),
-            (_, Some(end)) => Timing::Expires(end, stage(end)),
-            _ => expiry.due_of(secret, version).map_or(Timing::Undated, |date| Timing::Dated(date, stage(date))),
+            (_, Some(end)) => Timing::Expires(end, stage(end, version.created)),
+            _ => expiry
+                .due_of(secret, version)
+                .map_or(Timing::Undated, |date| Timing::Dated(date, stage(date, version.value_created()))),
         }
     }
 }

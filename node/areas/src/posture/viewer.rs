@@ -73,25 +73,31 @@ impl Viewer {
 
     /// The secrets with a current value that the viewer may list or audit. Settings of the Vault API are stored as secrets, but are none.
     pub(super) fn secrets<'a>(&'a self, home: &'a Environment) -> impl Iterator<Item = &'a Arc<Secret>> {
+        let (name, is_listed, is_visible) = (&home.about.name, self.may_list(&home.about.name), self.sight(home));
+        let all = home.secrets.values().take_while(move |_| is_listed);
+        all.filter(move |secret| secret.live().is_some() && !is_setting(name, &secret.path) && is_visible(secret))
+    }
+
+    /// Tells whether the viewer may list or audit a secret.
+    pub(super) fn sight<'a>(&'a self, home: &'a Environment) -> impl Fn(&Secret) -> bool {
         let (state, name) = (self.state(), &home.about.name);
         let is_listed = self.may_list(name) && state.keys().sealed(name).is_none();
         let sight = self.asking().map(|asking| state.sight(&asking, name)).filter(|sight| !sight.shows_all(""));
         // Canaries are meant to go unused. Leaving them out for everybody would show an intruder which they are.
         let knows_canaries = self.may(Capability::Governance, None, CANARIES_PATH);
         let is_auditor = self.is_auditor();
-        home.secrets.values().take_while(move |_| is_listed).filter(move |secret| {
+        move |secret: &Secret| {
             let path = secret.path.as_str();
-            secret.live().is_some()
-                && !is_setting(name, &secret.path)
+            is_listed
                 && !(knows_canaries && state.areas().protection.is_canary(secret.id))
                 && sight
                     .as_ref()
                     .is_none_or(|sight| sight.shows(path) || (is_auditor && self.may(Capability::Audit, Some(name), path)))
                 && state.check_open_at(name, path).is_ok()
-        })
+        }
     }
 
-    fn asking(&self) -> Option<Asking<'_>> {
+    pub(super) fn asking(&self) -> Option<Asking<'_>> {
         self.caller.as_ref().map(|(token, address, clock)| Asking {
             token,
             address: *address,

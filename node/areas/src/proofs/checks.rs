@@ -10,6 +10,8 @@ use node_domain::areas::exposures::ExposureCause;
 use node_domain::guard::Alert;
 use node_domain::identity::Issuer;
 use node_domain::ids::Stamp;
+use node_domain::policy::Asking;
+use node_domain::state::ExposureView;
 use node_domain::{State, limits};
 use proto::v1;
 use proto_time::duration;
@@ -22,16 +24,17 @@ const FAILURES_MAX: usize = 20;
 const LOCKOUT_MS_MIN: u64 = 30 * 60 * 1000;
 
 /// The state includes the record of the request, so its time is the present.
-pub(super) fn run(state: &State, dates: &ValueDates, period: Range<Stamp>) -> Vec<v1::ControlCheck> {
+pub(super) fn run(state: &State, asking: &Asking<'_>, dates: &ValueDates, period: Range<Stamp>) -> Vec<v1::ControlCheck> {
     let scope = Scope { state, period, now: state.stamp() };
+    let exposures = ExposureView::of(state, asking);
     vec![
         scope.break_glass_reviews(),
-        scope.break_glass_exposures(),
+        scope.break_glass_exposures(&exposures),
         scope.alert_delivery(),
         scope.alert_response(),
         scope.drill(),
         scope.lockout(),
-        leavers::test(state),
+        leavers::test(state, &exposures),
         scope.rotation(dates),
     ]
 }
@@ -64,9 +67,9 @@ impl Scope<'_> {
         check("break-glass-reviews", results, gaps)
     }
 
-    fn break_glass_exposures(&self) -> v1::ControlCheck {
+    fn break_glass_exposures(&self, exposures: &ExposureView<'_>) -> v1::ControlCheck {
         // An exposure outlasts the clean-up of its request, and the request itself.
-        let counts = self.state.open_exposure_counts();
+        let counts = exposures.counts(|exposed| exposed.is_open());
         let listed = |id: u64| counts.get(&ExposureCause::BreakGlass(id)).copied().unwrap_or(0);
         let forgotten = counts.iter().filter_map(|(cause, open)| match cause {
             ExposureCause::BreakGlass(id) if self.state.areas().break_glass.incident(*id).is_none() => Some((*id, *open)),
@@ -87,7 +90,8 @@ impl Scope<'_> {
                 )
             })
         });
-        check("break-glass-exposures", results, gaps)
+        let hidden = exposures.gap(|cause| matches!(cause, ExposureCause::BreakGlass(_)));
+        check("break-glass-exposures", results, gaps.chain(hidden.map(|why| format!("More values may be exposed: {why}."))))
     }
 
     /// Tests each warning and critical alert of the period.

@@ -5,6 +5,7 @@ use node_domain::State;
 use node_domain::areas::exposures::ExposureCause;
 use node_domain::areas::offboarding::{ItemKind, Leaver};
 use node_domain::ids::PrincipalName;
+use node_domain::state::{ExposureView, Standing};
 use node_services::api::leavers::{self, known_logins, remaining};
 use proto::v1;
 use std::collections::BTreeSet;
@@ -12,7 +13,7 @@ use std::collections::BTreeSet;
 /// Each needs a pass over all tokens.
 const LEAVERS_MAX: usize = 1_000;
 
-pub(super) fn test(state: &State) -> v1::ControlCheck {
+pub(super) fn test(state: &State, exposures: &ExposureView<'_>) -> v1::ControlCheck {
     let known = known_logins(state);
     let names = leavers::all(state);
     let cut = (names.len() > LEAVERS_MAX).then(|| format!("Only {LEAVERS_MAX} of {} people were tested.", names.len()));
@@ -21,15 +22,32 @@ pub(super) fn test(state: &State) -> v1::ControlCheck {
         let shown = state.display_name(name.as_str()).filter(|shown| !text.contains(shown.as_str()));
         Some(format!("{}{text}.", shown.map(|shown| format!("{shown}: ")).unwrap_or_default()))
     });
-    let exposed = state.open_exposure_counts().into_iter().filter_map(|(cause, count)| {
+    let exposed = exposures.counts(|exposed| exposed.is_open()).into_iter().filter_map(|(cause, count)| {
         let ExposureCause::Leaver(name) = cause else { return None };
         let who = state.label(&name);
         Some(format!(
             "{who} knows values that are neither replaced nor signed off: {count}. `holdfast offboard {name}` lists them."
         ))
     });
-    let unsearched = state.exposure_gap().map(|why| format!("Leavers may know more values: {why}."));
-    check("leavers", results.chain(exposed.map(Some)), cut.into_iter().chain(unsearched).chain(of_providers(state, &known)))
+    let unsearched =
+        state.exposure_gap().or_else(|| exposures.gap(is_leaver)).map(|why| format!("Leavers may know more values: {why}."));
+    let gaps = cut.into_iter().chain(unsearched).chain(of_providers(state, &known));
+    v1::ControlCheck { caveat: caveat(state, exposures), ..check("leavers", results.chain(exposed.map(Some)), gaps) }
+}
+
+fn is_leaver(cause: &ExposureCause) -> bool {
+    matches!(cause, ExposureCause::Leaver(_))
+}
+
+fn caveat(state: &State, exposures: &ExposureView<'_>) -> String {
+    let replaced = exposures.list(is_leaver).into_iter().filter(|exposed| exposed.standing == Standing::Replaced);
+    let secrets: BTreeSet<_> = replaced.map(|exposed| exposed.place.secret.id).collect();
+    match secrets.len() + usize::from(state.causes_of_removed_secrets().into_iter().any(is_leaver)) {
+        0 => String::new(),
+        count => format!(
+            "Secrets that a leaver knew were replaced or deleted, but Holdfast did not see the old values revoked: {count}."
+        ),
+    }
 }
 
 /// A provider does not say when someone leaves. That matters for those whose access would outlast their login.

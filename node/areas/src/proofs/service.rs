@@ -130,11 +130,12 @@ impl ProofsService {
         } else {
             Ok(proofs(ProofsCommand::Summarize))
         };
-        let head = self.services.submit(&caller, &message, command).await?.index;
+        let done = self.services.submit(&caller, &message, command).await?;
         // A node that is still fetching old records would count too few.
         self.checkpoints.check_complete()?;
         let _reader = self.readers.acquire().await;
-        summary::page(&self.services, &message, head).await
+        let token = caller.token_of_answer(&done.view)?.clone();
+        summary::page(&self.services, (caller, token), &message, done.index).await
     }
 
     async fn record_report(&self, call: Call<v1::RecordReportRequest>) -> Reply<v1::RecordReportResponse> {

@@ -8,9 +8,10 @@ use node_domain::State;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
 use node_domain::policy::ROOT;
+use node_domain::token::Token;
 use node_services::api::audit;
 use node_services::api::audit::coverage::{self, Reach};
-use node_services::request::ServiceContext;
+use node_services::request::{Caller, ServiceContext};
 use proto::v1;
 use proto_record::leaf::{Leaf, LeafError, Outcome};
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -28,6 +29,7 @@ const DAY_US: u64 = 86_400_000_000;
 /// One page of the records up to `head`.
 pub(super) async fn page(
     services: &Arc<ServiceContext>,
+    (caller, token): (Caller, Token),
     request: &v1::SummarizeRequest,
     head: u64,
 ) -> Result<v1::SummarizeResponse, Refused> {
@@ -56,8 +58,10 @@ pub(super) async fn page(
         page.checks_version = checks::VERSION;
         let period = Stamp(counts.period_us.start)..Stamp(to_us);
         let dates = crate::posture::ValueDates::new(services);
-        (page.copies, page.checks) =
-            offloaded(move || (copies::count(&view.state), checks::run(&view.state, &dates, period))).await?;
+        (page.copies, page.checks) = offloaded(move || {
+            (copies::count(&view.state), checks::run(&view.state, &caller.asking(&view, &token), &dates, period))
+        })
+        .await?;
     }
     Ok(page)
 }

@@ -105,13 +105,14 @@ impl Fold {
         self.digests.compare(index, &batch).map_err(Unfit)?;
         let mut effects = Effects::of(state, &batch);
         let folded = if fault::is_set("fold: come apart") { come_apart(&batch) } else { Cow::Borrowed(&batch) };
+        let level = state.members().level();
         state.apply_batch(&folded).map_err(|misfit| Unfit(misfit.to_string()))?;
         effects.let_go(state);
         self.note_activity(&batch);
         // An older build that came back just before the others had all been replaced: what follows it might misread.
         check_level(&self.build, state.members().level()).map_err(Unfit)?;
         self.digests.remember(state.revision(), state.digest());
-        if effects.keys {
+        if effects.keys || state.members().level() != level {
             self.sealing.learn(state);
         }
         *chain = self.chain_batch(state, *chain, &batch)?;

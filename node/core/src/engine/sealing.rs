@@ -10,7 +10,8 @@ use crate::engine::View;
 use node_domain::State;
 use node_domain::decide::Clearance;
 use node_domain::ids::{ClusterId, EnvironmentId, EnvironmentName, TokenHash};
-use node_domain::sealed::{Payload, SealRef, Sealed};
+use node_domain::operation::CREDENTIALS_LEVEL;
+use node_domain::sealed::{Fingerprints, Payload, SealRef, Sealed};
 use node_domain::state::EnvironmentAbout;
 use parking_lot::RwLock;
 use std::borrow::Borrow;
@@ -51,6 +52,8 @@ pub struct Sealing {
 struct Learned {
     /// The version of the root key that new keys are wrapped with.
     root: u32,
+    /// Whether all members can read the fingerprints of credentials.
+    parses_values: bool,
     system: BTreeMap<u32, Arc<Key>>,
     /// Environments whose keys may not be in memory.
     sealed: HashSet<EnvironmentId>,
@@ -155,6 +158,7 @@ impl Sealing {
         if state.is_founded() {
             learned.root = state.keys().root();
         }
+        learned.parses_values = state.members().level() >= CREDENTIALS_LEVEL;
         learned.sealed = state
             .environments()
             .filter(|home| state.keys().sealed(&home.about.name).is_some())
@@ -211,6 +215,11 @@ impl Sealing {
         std::array::from_fn(|at| hash[at])
     }
 
+    /// The fingerprints of a value and of the credentials in it.
+    pub fn value_fingerprints(&self, plaintext: &[u8], structured: bool) -> Fingerprints {
+        crate::credentials::fingerprints(plaintext, structured, &|part| self.reuse_fingerprint(part))
+    }
+
     /// Seals a plaintext for an environment, by its newest key.
     pub fn seal(&self, environment: &EnvironmentAbout, plaintext: &[u8], structured: bool) -> Result<Sealed, SealingError> {
         let version = environment.newest_key();
@@ -220,7 +229,12 @@ impl Sealing {
         // Sizes are bounded at the door, far below what the field holds.
         let size = u32::try_from(plaintext.len()).unwrap_or(u32::MAX);
         let sealed = Sealed::new(sealed.key_version, sealed.value_id, size, structured, payload);
-        Ok(Sealed { reuse: Some(self.reuse_fingerprint(plaintext)), ..sealed })
+        let reuse = if self.learned.read().parses_values {
+            self.value_fingerprints(plaintext, structured)
+        } else {
+            Fingerprints::Unparsed(self.reuse_fingerprint(plaintext))
+        };
+        Ok(Sealed { reuse, ..sealed })
     }
 
     /// Opens a stored value, after checking that it is the one that the state names.

@@ -11,8 +11,7 @@ use crate::state::State;
 use crate::token::{Login, Terms, Token};
 use std::collections::BTreeSet;
 
-/// Who stands in the journal for the founding.
-pub const FOUNDER: &str = "holdfast";
+pub use crate::policy::FOUNDER;
 
 pub(super) fn found(state: &State, context: &Context, founding: Founding, level: u32) -> Result<(Vec<Event>, Answer), Rejection> {
     // Requests that came earlier were refused and are records already; what counts is that nothing was founded.

@@ -17,6 +17,7 @@ mod login_mounts;
 mod members;
 mod new_names;
 mod observe;
+mod origins;
 mod policies;
 mod question;
 mod quota;

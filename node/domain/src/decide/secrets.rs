@@ -103,12 +103,14 @@ impl Desk<'_> {
                 path: &path,
                 kind: after.kind,
                 checked: checked.as_deref(),
-                reuse: sealed.reuse,
+                reuse: sealed.reuse.whole(),
                 created: self.context.stamp,
                 expires,
             },
         )?;
         let (secret, own_stamp) = (existing.map(|secret| &**secret), Stamp(self.context.stamp.0 + at as u64));
+        let origin = self.origin((&environment, secret), &sealed.reuse, &cause);
+        sealed.reuse = sealed.reuse.with_origin(origin);
         let oldest_kept = self.oldest_kept(&environment, secret, (version, after.versions_kept()), own_stamp);
         let event = Event::SecretVersionAdded {
             secret: existing.map_or(SecretId(self.seq(at).0), |secret| secret.id),

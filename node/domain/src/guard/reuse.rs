@@ -2,20 +2,20 @@
 
 use crate::compact_tree::{CompactTree, Keyed};
 use crate::ids::{EnvironmentName, SecretId};
-use crate::secret::{Secret, VersionState};
+use crate::secret::fingerprints::{Fingerprint, Fingerprints};
+use crate::secret::{Secret, Version, VersionState};
 use imbl::OrdMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A keyed hash of a value, the same in every environment.
-pub(crate) type Fingerprint = [u8; 16];
-
-/// The newest versions by fingerprint. It follows from the secrets: no row of the digest, no piece of a snapshot.
+/// The newest versions by the fingerprints of their values and credentials. It follows from the secrets: no row of the digest, no piece of a snapshot.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReuseIndex {
     entries: CompactTree<Entry, Entry>,
     names: Arc<Vec<EnvironmentName>>,
     positions: OrdMap<EnvironmentName, u32>,
+    /// How many secrets have a version that is not parsed yet.
+    pub(crate) unparsed: usize,
 }
 
 /// Every write copies two leaves of the index, so an entry holds no reference count.
@@ -29,8 +29,10 @@ struct Entry {
 }
 
 impl Entry {
-    fn of(secret: &Secret, environment: u32) -> Option<Entry> {
-        Some(Entry { prefix: prefix(secret.fingerprint()?), secret: secret.id, environment })
+    fn of(secret: &Secret, environment: u32) -> impl Iterator<Item = Entry> {
+        let (whole, credentials) = (secret.fingerprint(), secret.indexed().map_or(&[][..], Fingerprints::credentials));
+        let all = credentials.iter().copied().filter(move |credential| Some(*credential) != whole).chain(whole);
+        all.map(move |fingerprint| Entry { prefix: prefix(fingerprint), secret: secret.id, environment })
     }
 }
 
@@ -47,22 +49,33 @@ impl ReuseIndex {
         let mut entries: Vec<Entry> = Vec::with_capacity(secrets.values().map(Vec::len).sum());
         for (environment, secrets) in secrets {
             let position = index.position(environment);
-            entries.extend(secrets.iter().filter_map(|secret| Entry::of(secret, position)));
+            entries.extend(secrets.iter().flat_map(|secret| Entry::of(secret, position)));
+            index.unparsed += secrets.iter().filter(|secret| secret.is_unparsed()).count();
         }
         entries.sort_unstable();
+        entries.dedup();
         ReuseIndex { entries: entries.into(), ..index }
     }
 
     /// The newest version of `secret` is this from now on.
     pub(crate) fn add(&mut self, environment: &EnvironmentName, secret: &Secret) {
-        if let Some(entry) = Entry::of(secret, self.position(environment)) {
+        self.unparsed += usize::from(secret.is_unparsed());
+        for entry in Entry::of(secret, self.position(environment)) {
             self.entries.insert(entry);
         }
     }
 
-    /// What stood of `secret` stands no more.
-    pub(crate) fn remove(&mut self, environment: &EnvironmentName, secret: &Secret) {
-        if let Some(entry) = Entry::of(secret, self.position(environment)) {
+    /// A secret has changed.
+    pub(crate) fn replace(&mut self, environment: &EnvironmentName, old: &Secret, new: &Secret) {
+        if old.indexed() != new.indexed() || old.is_unparsed() != new.is_unparsed() {
+            self.remove(environment, old);
+            self.add(environment, new);
+        }
+    }
+
+    fn remove(&mut self, environment: &EnvironmentName, secret: &Secret) {
+        self.unparsed -= usize::from(secret.is_unparsed());
+        for entry in Entry::of(secret, self.position(environment)) {
             self.entries.remove(&entry);
         }
     }
@@ -88,7 +101,17 @@ impl ReuseIndex {
 impl Secret {
     /// The fingerprint of the newest version, unless that is destroyed.
     pub(crate) fn fingerprint(&self) -> Option<Fingerprint> {
-        self.versions.last().filter(|newest| newest.state != VersionState::Destroyed).and_then(|newest| newest.reuse)
+        self.indexed()?.whole()
+    }
+
+    pub(crate) fn indexed(&self) -> Option<&Fingerprints> {
+        self.versions.last().filter(|newest| newest.state != VersionState::Destroyed).map(|newest| &newest.reuse)
+    }
+
+    /// Whether the leader has yet to look for the credentials in one of its versions.
+    #[must_use]
+    pub fn is_unparsed(&self) -> bool {
+        self.versions.iter().any(Version::is_unparsed)
     }
 }
 

@@ -214,7 +214,7 @@ impl Rewrap {
     }
 
     fn without_payload(&self) -> Rewrap {
-        let sealed = Sealed { payload: None, reuse: None, checked: None, seal: self.sealed.seal.clone() };
+        let sealed = Sealed { payload: None, reuse: Default::default(), checked: None, seal: self.sealed.seal.clone() };
         Rewrap { path: self.path.clone(), secret: self.secret, version: self.version, sealed }
     }
 }

@@ -54,10 +54,12 @@ pub const MAINTENANCE_LEVEL: u32 = 14;
 pub const FINAL_ANSWERS_LEVEL: u32 = 15;
 /// From this feature level on, the state says which period its dropped alerts concern, and stored credentials can be exposed.
 pub const EVIDENCE_LEVEL: u32 = FINAL_ANSWERS_LEVEL;
+/// From this feature level on, versions have the fingerprints and the age of their credentials, and revocations are recorded.
+pub const CREDENTIALS_LEVEL: u32 = 16;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 15;
+pub const NEWEST_LEVEL: u32 = 16;
 
 impl Operation {
     /// Whether it is a look at the journal.

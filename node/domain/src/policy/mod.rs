@@ -54,3 +54,5 @@ pub use view::{PolicyView, Summary};
 
 /// The policy that allows everything. It exists from the start and cannot be changed.
 pub const ROOT: &str = "root";
+/// Who stands in the journal for the founding.
+pub const FOUNDER: &str = "holdfast";

@@ -199,7 +199,9 @@ impl RotationEvent {
     /// The event as a journal leaf holds it, where that is not all of it.
     #[must_use]
     pub fn without_payload(&self) -> Option<RotationEvent> {
-        let without = |sealed: &Sealed| Box::new(Sealed { payload: None, reuse: None, checked: None, seal: sealed.seal.clone() });
+        let without = |sealed: &Sealed| {
+            Box::new(Sealed { payload: None, reuse: Default::default(), checked: None, seal: sealed.seal.clone() })
+        };
         match self {
             RotationEvent::RunBegun { environment, path, secret, beginning } => {
                 let candidate = beginning.candidate.as_deref().map(without)?;

@@ -7,6 +7,7 @@ use super::run::{Asked, Beginning, Run};
 use super::schedule::{Schedule, Target, When};
 use crate::ids::{ConnectionName, SecretId, SecretPath, Stamp};
 use crate::policy::vault_settings::ADMINISTRATORS;
+use crate::secret::fingerprints::Generated;
 use crate::secret::{Secret, SecretType};
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
@@ -85,12 +86,27 @@ impl Home {
     /// How a secret is rotated on request: by its schedule, or else in the way that its newest version was generated.
     #[must_use]
     pub fn schedule_on_request(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
-        self.schedule(secret).or_else(|| self.generator_of(secret))
+        self.schedule(secret).or_else(|| self.stored_generator(secret))
     }
 
-    /// How the current value was generated, if it was: by `put --generate`, or by a rotation of such a value.
+    /// How the current value was generated for this secret, if it was: by `put --generate`, or by a rotation of such a value.
     #[must_use]
     pub fn generator_of(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
+        let is_copy = || secret.versions.last().is_some_and(|newest| newest.inherited_generator() == Generated::Elsewhere);
+        self.stored_generator(secret).filter(|_| !is_copy())
+    }
+
+    /// The connection to the system that accepts the secret's values.
+    #[must_use]
+    pub fn target_of(&self, secret: &Secret) -> Option<&ConnectionName> {
+        if self.connections.is_empty() {
+            return None;
+        }
+        let running = self.runs.get(&secret.id).and_then(|run| Some(&run.beginning.account.as_ref()?.connection));
+        running.or_else(|| Some(&self.schedule(secret)?.outside.as_ref()?.connection))
+    }
+
+    fn stored_generator(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
         self.generated.get(&secret.id).filter(|(version, _)| *version == secret.newest).map(|(_, schedule)| schedule)
     }
 

@@ -6,8 +6,8 @@ use super::event::RotationEvent;
 use super::home::{Home, Wish};
 use super::ledger::KeyLedger;
 use super::run::{Asked, Beginning, Phase, Run, RunStep};
-use super::schedule::{Schedule, When};
-use crate::ids::{EnvironmentName, SecretId, Stamp};
+use super::schedule::{Schedule, Target, When};
+use crate::ids::{EnvironmentName, SecretId, SecretPath, Stamp};
 use crate::operation::{CONTROLS_LEVEL, KEEPING_LEVEL};
 use crate::record::{At, Digest};
 use imbl::OrdMap;
@@ -215,6 +215,19 @@ impl RotationState {
             self.swap(environment, digest, RotationPiece::Generated(environment.clone(), run.0, version, schedule));
         }
         Ok(())
+    }
+
+    /// A new version has a generated value of the secret `source`.
+    pub(crate) fn inherit_generator(
+        &mut self,
+        (home, source): (&EnvironmentName, SecretId),
+        (environment, path): (&EnvironmentName, &SecretPath),
+        (secret, version): (SecretId, u64),
+        digest: &mut Digest,
+    ) {
+        let Some((_, schedule)) = self.of(home).generated.get(&source) else { return };
+        let schedule = Arc::new(Schedule { target: Target::Secret(path.clone()), ..Schedule::clone(schedule) });
+        self.swap(environment, digest, RotationPiece::Generated(environment.clone(), secret, version, schedule));
     }
 
     /// A copy of a cluster must not change the systems of the real one, and after a restore nobody knows which values those have.

@@ -10,6 +10,48 @@ const USER_ENDINGS: [&str; 2] = ["user", "username"];
 const ADDRESS_ENDINGS: [&str; 11] =
     ["host", "hostname", "server", "address", "port", "database", "dbname", "db", "schema", "engine", "sslmode"];
 
+/// Last words of names that hold a credential which a rotation would not pick by itself.
+const CREDENTIAL_WORDS: &str = "bindpass credential credentials hook key keys passwords pin salt secrets seed tokens webhook";
+/// Last words of names that hold something public.
+const SETTING_WORDS: &str = "account addr address algorithm arn at audience bucket ca cert certificate chain comment date dbname description \
+    dir dn domain driver email endpoint engine env environment fingerprint format host hostname hosts id identifier ip issuer label level locale \
+    login mode name namespace note owner path pgdatabase pghost pgport pguser port prefix project protocol region role schema scope serial sid sslmode \
+    tenant timeout timezone ttl type tz user username version zone";
+
+/// What the name of a field or the path of a secret suggests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NameKind {
+    /// The field that a rotation replaces whatever others there are.
+    Password,
+    /// Another credential.
+    Credential,
+    /// Only the value can tell.
+    Unknown,
+    /// A host, a user, an id or the like.
+    Setting,
+}
+
+/// Judges a name by its last word.
+#[must_use]
+pub fn classify(name: &str) -> NameKind {
+    let trimmed = name.trim_end_matches(|character: char| !character.is_ascii_alphabetic());
+    let starts_word =
+        |pair: &[u8]| !pair[0].is_ascii_alphabetic() || (pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase());
+    let last_word = &trimmed.as_bytes()[trimmed.as_bytes().windows(2).rposition(starts_word).map_or(0, |at| at + 1)..];
+    let is_among = |words: &str| words.split(' ').any(|word| word.as_bytes().eq_ignore_ascii_case(last_word));
+    if name == "password" || ends_with(name, &["secretaccesskey"]) {
+        NameKind::Password
+    } else if is_secret(trimmed) || ends_with(trimmed, &["secretid", "privatekey", "hookurl"]) {
+        NameKind::Credential
+    } else if is_among(SETTING_WORDS) || ends_with(trimmed, &["publickey", "publishablekey"]) {
+        NameKind::Setting
+    } else if is_among(CREDENTIAL_WORDS) {
+        NameKind::Credential
+    } else {
+        NameKind::Unknown
+    }
+}
+
 /// Whether it holds a credential that a rotation may replace.
 #[must_use]
 pub fn is_secret(name: &str) -> bool {

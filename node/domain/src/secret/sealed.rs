@@ -1,6 +1,7 @@
 //! A sealed value as the domain sees it: bytes it cannot open, and a reference that binds a version to exactly these bytes.
 
 use super::SecretType;
+pub use super::fingerprints::Fingerprints;
 use crate::ids::{Revision, RuleName};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -36,9 +37,8 @@ pub struct Sealed {
     pub seal: SealRef,
     /// The bytes; absent in a journal leaf.
     pub payload: Option<Payload>,
-    /// A keyed hash of the value, the same in every environment, that finds one value in several of them. It is kept in the state
-    /// and stands in no journal leaf.
-    pub reuse: Option<[u8; 16]>,
+    /// What finds the same value or credential in other versions.
+    pub reuse: Fingerprints,
     /// What the node that had the plaintext found; only on the way to the leader.
     pub checked: Option<Box<Checked>>,
 }
@@ -79,7 +79,7 @@ impl Sealed {
         Sealed {
             seal: SealRef { key_version, value_id, digest, size_bytes, structured },
             payload: Some(payload),
-            reuse: None,
+            reuse: Fingerprints::None,
             checked: None,
         }
     }

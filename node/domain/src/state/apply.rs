@@ -270,9 +270,9 @@ impl State {
             state: VersionState::Live,
             created: stamp,
             created_by: actor,
-            expires: *expires,
+            expires: (*expires).into(),
             seal: sealed.seal.clone(),
-            reuse: sealed.reuse,
+            reuse: sealed.reuse.clone(),
             index: seq,
         };
         let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
@@ -405,7 +405,7 @@ impl State {
         change: impl FnOnce(&mut Secret) -> Result<(), &'static str>,
     ) -> Result<(), &'static str> {
         let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        let old = &**home.secrets.get(path).ok_or("its secret does not exist")?;
+        let old = &*Arc::clone(home.secrets.get(path).ok_or("its secret does not exist")?);
         self.digest.subtract_noted(row::SECRET, &(environment, old), &old.summand);
         self.mount_index.note_change(environment, path);
         let mut secret = old.clone();
@@ -413,11 +413,10 @@ impl State {
         let outcome = change(&mut secret);
         secret.summand = self.digest.add_noted(row::SECRET, &(environment, &secret));
         self.keys.uses.shift(environment, &tally(old), &tally(&secret));
-        if old.fingerprint() != secret.fingerprint() {
-            self.reuse.remove(environment, old);
-            self.reuse.add(environment, &secret);
-        }
-        home.place(Arc::new(secret));
+        self.reuse.replace(environment, old, &secret);
+        let secret = Arc::new(secret);
+        home.place(secret.clone());
+        self.follow_credentials(environment, old, &secret);
         outcome
     }
 

@@ -4,6 +4,7 @@ use super::{Environment, EnvironmentAbout, State, row};
 use crate::ids::{EnvironmentName, Stamp};
 use crate::keys::{self, KeysPiece};
 use crate::limits;
+use crate::operation::CREDENTIALS_LEVEL;
 use std::sync::Arc;
 
 impl State {
@@ -29,6 +30,11 @@ impl State {
     pub(super) fn drop_environment(&mut self, name: &EnvironmentName, now: Stamp) -> Result<(), &'static str> {
         let deleted = self.environments.remove(name).ok_or("its environment does not exist")?;
         self.mount_index.usual.invalidate();
+        if self.members.level() >= CREDENTIALS_LEVEL {
+            for secret in deleted.secrets.values() {
+                secret.versions.iter().for_each(|version| self.remember_pruned(secret.id, version, &[]));
+            }
+        }
         let digest = &mut self.digest;
         digest.subtract(row::ENVIRONMENT, &*deleted.about);
         for secret in deleted.secrets.values() {

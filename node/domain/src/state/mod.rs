@@ -35,7 +35,7 @@ use mount_index::MountIndex;
 
 pub use alias_mounts::{AliasMount, has_groups};
 pub use apply::Misfit;
-pub use exposures::{Exposed, ValuePlace};
+pub use exposures::{Exposed, ExposureView, Standing, ValuePlace};
 pub use final_answers::FinalAnswer;
 pub use listing::Sight;
 pub use loader::StateLoader;
@@ -387,7 +387,7 @@ impl State {
     /// Another environment whose newest versions have this value too, as far as fingerprints tell.
     #[must_use]
     pub fn reused_elsewhere(&self, environment: &EnvironmentName, version: &Version) -> Option<&EnvironmentName> {
-        self.other_environment_with(version.reuse?, environment)
+        self.other_environment_with(version.reuse.whole()?, environment)
     }
 
     /// Another environment in which the newest version of a secret has this fingerprint.

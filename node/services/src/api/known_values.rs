@@ -74,6 +74,9 @@ pub async fn covered(services: &ServiceContext, logins: &Logins, from_ms: u64) -
     let is_summarized = view.state.members().level() >= MAINTENANCE_LEVEL && !view.state.areas().exposures.has_backlog();
     let mut covered = coverage::of_period(services, from_ms, 0, if is_summarized { Reach::Archive } else { Reach::Disk }).await?;
     people::duplicate_gaps(&view.state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
+    if let Some(why) = view.state.comparison_gap() {
+        add_gap(&mut covered, why);
+    }
     let token_names = &view.state.areas().exposures.token_names;
     if let Some(login) = logins.iter().find(|login| token_names.is_incomplete(login)) {
         let text = format!(
@@ -86,10 +89,17 @@ pub async fn covered(services: &ServiceContext, logins: &Logins, from_ms: u64) -
     Ok(covered)
 }
 
+/// Says why a list of exposures may be incomplete.
+pub fn add_gap(covered: &mut v1::Coverage, why: &str) {
+    coverage::add_gap(covered, v1::CoverageGap { kind: "missing".to_owned(), text: why.to_owned(), ..Default::default() });
+}
+
 /// The versions by which records declare these values exposed. A leaver's are declared only once.
 #[must_use]
 pub fn to_record(state: &State, known: &KnownValues, cause: &ExposureCause) -> Vec<(VersionId, Access)> {
     let is_recorded = |value: ValueId| matches!(cause, ExposureCause::Leaver(_)) && state.is_exposed_by(value, cause);
     let new = known.iter().filter(|(value, _)| !is_recorded(**value));
-    new.filter_map(|(value, access)| Some((state.version_with(*value)?, *access))).collect()
+    let named =
+        new.filter_map(|(value, access)| Some((state.version_naming(*value, |other| known.contains_key(other))?, *access)));
+    named.collect::<BTreeSet<_>>().into_iter().collect()
 }

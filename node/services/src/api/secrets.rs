@@ -45,8 +45,9 @@ fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply
     let secret = home(done, environment)?.secrets.get(path);
     // It has gone again where other writers were quick and few versions are kept.
     let Some((secret, added)) = secret.and_then(|secret| Some((secret, secret.version(version)?))) else { return Ok(answer) };
-    let before = secret.version(version - 1).filter(|before| before.state == VersionState::Live && before.reuse.is_some());
-    let same = before.is_some_and(|before| (before.reuse, before.seal.structured) == (added.reuse, added.seal.structured));
+    let before = secret.version(version - 1).filter(|before| before.state == VersionState::Live);
+    let same =
+        before.is_some_and(|before| before.reuse.is_same_value(&added.reuse) && before.seal.structured == added.seal.structured);
     answer.expires_at_ms = convert::show_end(secret.end_of(added));
     answer.rotation_due_at_ms = convert::show_end(done.view.state.areas().posture.expiry().due_of(secret, added));
     answer.unchanged = same && may_read(caller, done, &secret.path, environment);

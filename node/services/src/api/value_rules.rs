@@ -166,8 +166,8 @@ fn findings(view: &View, home: &Environment, secret: &Secret) -> Vec<v1::ValueFi
                 why,
             });
         };
-        if rule.is_too_long(newest.created, newest.expires) {
-            let end = if newest.expires.is_some() { "longer than the rule allows" } else { "without an expiry" };
+        if rule.is_too_long(newest.created, newest.expires.get()) {
+            let end = if newest.expires.get().is_some() { "longer than the rule allows" } else { "without an expiry" };
             found(format!("it is valid {end}"));
         }
         if let (Some(other), true) = (elsewhere, rule.reuse != Reuse::Allow) {

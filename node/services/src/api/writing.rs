@@ -311,7 +311,7 @@ impl ServiceContext {
             }
         };
         let sealed = self.sealing.as_stored(&version.seal, &payload).map_err(sealing)?;
-        Ok((Sealed { reuse: version.reuse, ..sealed }, opened))
+        Ok((Sealed { reuse: version.reuse.clone().with_origin(None), ..sealed }, opened))
     }
 
     /// Seals a plaintext for an environment, with what the rules for values say of it.

@@ -29,7 +29,7 @@ pub(crate) async fn tell(engine: Arc<Engine>) {
 /// When the oldest value was written that a secret has now.
 fn oldest(state: &State) -> Option<Stamp> {
     let secrets = state.environments().flat_map(|home| home.secrets.values());
-    secrets.filter_map(|secret| Some(secret.live()?.created)).min()
+    secrets.filter_map(|secret| Some(secret.live()?.value_created())).min()
 }
 
 #[cfg(test)]

@@ -84,7 +84,7 @@ impl Calendar {
 
     /// When a secret is due that nobody has kept, by its newest version, the date of its expiry and the time of its first read.
     fn due(&self, version: &Version, date: Option<Stamp>, first_read: Option<Stamp>) -> Option<Stamp> {
-        let made = version.created;
+        let made = version.in_use_since();
         match &self.when {
             When::Never | When::Every(_) | When::Monthly | When::Cron(_) => self.due_after(made),
             When::BeforeExpiry(days) => {
@@ -197,12 +197,12 @@ pub(super) mod tests {
             state: VersionState::Live,
             created: at(made),
             created_by: PrincipalName::parse("ana").unwrap(),
-            expires: expires.map(at),
+            expires: expires.map(at).into(),
             seal: SealRef { key_version: 1, value_id: [0; 16], digest: [0; 32], size_bytes: 1, structured: false },
-            reuse: None,
+            reuse: Default::default(),
             index: Revision(1),
         };
-        calendar(when, None).due(&version, version.expires, None)
+        calendar(when, None).due(&version, version.expires.get(), None)
     }
 
     #[test]

@@ -68,7 +68,7 @@ fn unchanged(state: &State, now: Stamp) -> [(&'static str, usize); AGES_DAYS.len
     let secrets = state.environments().flat_map(|home| home.secrets.values());
     for newest in secrets.filter_map(|secret| secret.live()) {
         for ((days, _), (_, count)) in AGES_DAYS.iter().zip(&mut counts) {
-            *count += usize::from(now >= newest.created.plus_ms(days * DAY_MS));
+            *count += usize::from(now >= newest.value_created().plus_ms(days * DAY_MS));
         }
     }
     counts

@@ -95,7 +95,7 @@ pub fn sealed(
 ) -> Result<KeyVersion, SealingError> {
     let mut sealed = sealing.seal(home, secret, false)?;
     // It is no value: nobody looks for it in other environments.
-    sealed.reuse = None;
+    sealed.reuse = Default::default();
     Ok(KeyVersion { number, created: Stamp(0), public, sealed })
 }
 

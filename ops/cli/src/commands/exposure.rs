@@ -52,7 +52,7 @@ impl Command {
         let (place, mut body) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
         let request = v1::SignOffExposureRequest { environment, path, reason, causes: cause, version: 0 };
         body["index"] = client.exposures().sign_off(request).await.doing(|| format!("sign off {place}"))?.index.into();
-        session.out.done(&body, &format!("signed off the current value of {place}"))
+        session.out.done(&body, &format!("signed off the exposed value of {place}"))
     }
 }
 
@@ -79,14 +79,21 @@ pub(super) fn place(entry: &v1::ExposedValue) -> String {
     format!("{}:{}", entry.environment, entry.path)
 }
 
+/// Whether readers no longer get the value, but it may still work where it was issued.
+pub(super) fn is_not_seen_revoked(entry: &v1::ExposedValue) -> bool {
+    !entry.revoked && ["replaced", "deleted"].contains(&entry.state.as_str())
+}
+
 pub(super) fn rows(out: &mut dyn Write, entries: &[v1::ExposedValue]) -> io::Result<()> {
     let row = |entry: &v1::ExposedValue| {
         let detail = match entry.state.as_str() {
             "signed-off" => format!("{}: {}", entry.signed_off_by, entry.sign_off_reason),
-            "open" if !entry.manual_reason.is_empty() => format!("{}; replace it by hand", entry.detail),
+            "open" if !entry.manual_reason.is_empty() => format!("{}; replace it by hand: {}", entry.detail, entry.manual_reason),
+            _ if is_not_seen_revoked(entry) => format!("{}; Holdfast did not see it revoked", entry.detail),
             _ => entry.detail.clone(),
         };
-        [place(entry), entry.state.clone(), entry.cause.clone(), detail]
+        let secret = if entry.path.is_empty() { "(removed)".to_owned() } else { place(entry) };
+        [secret, if entry.revoked { "revoked".to_owned() } else { entry.state.clone() }, entry.cause.clone(), detail]
     };
     table::rows(out, &["SECRET", "STATE", "CAUSE", "DETAIL"], entries.iter().map(row))
 }
@@ -101,6 +108,7 @@ pub(super) fn document(entry: &v1::ExposedValue) -> Value {
         "cause": entry.cause,
         "detail": entry.detail,
         "state": entry.state,
+        "revoked": entry.revoked,
         "opened": time::utc(entry.opened_at_ms),
         "manual_reason": Some(&entry.manual_reason).filter(|why| !why.is_empty()),
         "sign_off": sign_off,

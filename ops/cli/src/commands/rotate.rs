@@ -4,6 +4,7 @@ mod calendar;
 mod drawn;
 mod emergency;
 mod now;
+mod revocation;
 mod schedule;
 mod status;
 mod update;

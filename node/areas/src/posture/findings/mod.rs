@@ -3,6 +3,7 @@
 mod access;
 mod capacity;
 mod deadlines;
+mod exposures;
 mod finding;
 mod health;
 mod kind;

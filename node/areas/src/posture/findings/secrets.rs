@@ -15,8 +15,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     if !Kind::all().any(|kind| kind.is_of_secret() && scope.wants(kind)) {
         return;
     }
-    if let Some(why) = viewer.state().exposure_gap().filter(|_| scope.wants(Kind::Exposed)) {
-        survey.skip(format!("some exposures, because {why}"));
+    if scope.wants(Kind::Exposed) {
+        super::exposures::check(inputs, survey);
     }
     let reuses = Reuses::of(inputs);
     for home in
@@ -65,9 +65,6 @@ fn check_environment(inputs: &Inputs<'_>, home: &Environment, reuses: &Reuses<'_
         let (subject, may) =
             (Subject { state, environment, secret, version }, |can| viewer.may(can, Some(environment), secret.path.as_str()));
         survey.secrets_checked += 1;
-        survey
-            .findings
-            .extend(subject.exposed(|| may(Capability::Audit)).filter(|_| may(Capability::Audit) || may(Capability::Update)));
         let timing = Some(timings.of(secret)).filter(|timing| !matches!(timing, Timing::Undated) || wants_undated);
         survey.findings.extend(subject.stuck(now).or_else(|| subject.by_timing(timing?, now)));
         let could_be_unused =

@@ -3,7 +3,6 @@
 use super::finding::{Finding, Kind, between};
 use crate::posture::deadline::Deadline;
 use crate::posture::timing::Timing;
-use node_domain::areas::exposures::ExposureCause;
 use node_domain::areas::posture::{Action, Stage, Target};
 use node_domain::decide::Trigger;
 use node_domain::guard::{AlertKind, Severity};
@@ -14,7 +13,7 @@ use node_domain::{State, limits};
 use proto_text::shell_word;
 use proto_time::duration::single_unit;
 
-/// One secret with a current value.
+/// One secret and its newest version.
 pub(super) struct Subject<'a> {
     pub(super) state: &'a State,
     pub(super) environment: &'a EnvironmentName,
@@ -52,28 +51,6 @@ impl Subject<'_> {
         } else {
             self.put("")
         }
-    }
-
-    /// Only an auditor learns who has read it. A cycle does not rotate what a principal knows: they might get the new value too.
-    pub(super) fn exposed(&self, may_audit: impl FnOnce() -> bool) -> Option<Finding> {
-        let open = self.state.exposures_of(self.secret).into_iter().find(|exposed| exposed.sign_off.is_none())?;
-        let how = open
-            .cause
-            .describe(open.exposure.access, |name| if may_audit() { self.state.label(name) } else { "someone".to_owned() });
-        let (severity, flags) = match open.cause {
-            ExposureCause::Leaver(_) => (Severity::Warning, ""),
-            _ => (Severity::Critical, " --emergency --reason exposed"),
-        };
-        let found =
-            self.finding(Kind::Exposed, severity, format!("its current value is exposed: {how}"), self.replacement(flags));
-        Some(match open.cause {
-            // A value that is kept on purpose may encrypt data, so the usual end is a sign-off.
-            ExposureCause::Leaver(_) if found.needs.is_empty() && !self.may_replace(Trigger::Schedule) => {
-                found.needs("a decision, because it is pinned: `holdfast exposure sign-off` keeps it")
-            }
-            ExposureCause::Leaver(_) | ExposureCause::Compromised(_) => found,
-            ExposureCause::Leak | ExposureCause::BreakGlass(_) => self.with_rotation(found, Action::RotateExposed),
-        })
     }
 
     pub(super) fn stuck(&self, now: Stamp) -> Option<Finding> {
@@ -131,7 +108,7 @@ impl Subject<'_> {
             rotation::Target::Kind(kind) => format!("--type {}", kind.word()),
             other => shell_word(&other.to_string()),
         };
-        let interval_ms = (date.as_ms().saturating_sub(self.version.created.as_ms()) / 1000).max(1) * 1000;
+        let interval_ms = (date.as_ms().saturating_sub(self.version.in_use_since().as_ms()) / 1000).max(1) * 1000;
         let [least, most] = [schedule.grace_ms_min, schedule.grace_ms_max].map(|ms| single_unit(ms.min(interval_ms)));
         let fix =
             format!("holdfast rotate schedule update {target} -e {} --grace-min {least} --grace-max {most}", self.environment);
@@ -179,7 +156,7 @@ impl Subject<'_> {
     }
 
     /// Adds the task that rotates the secret, if a cycle could start one now.
-    fn with_rotation(&self, finding: Finding, action: Action) -> Finding {
+    pub(super) fn with_rotation(&self, finding: Finding, action: Action) -> Finding {
         let (rotation, id) = (self.rotation(), &self.secret.id);
         let can_start = self.may_replace(Trigger::Pdca) && !rotation.runs.contains_key(id) && !rotation.wishes.contains_key(id);
         Finding { task: can_start.then(|| (action, self.target())), ..finding }
@@ -195,7 +172,7 @@ impl Subject<'_> {
         self.state.areas().stores.of(self.environment).pulled(&self.secret.path).is_some()
     }
 
-    fn may_replace(&self, trigger: Trigger) -> bool {
+    pub(super) fn may_replace(&self, trigger: Trigger) -> bool {
         self.state.may_replace(trigger, self.environment, self.secret)
     }
 

@@ -28,7 +28,7 @@ impl<'a> Reuses<'a> {
         for home in viewer.state().environments().filter(|_| is_wanted) {
             let (name, sees_all) = (&home.about.name, may_compare_all(viewer));
             for secret in viewer.secrets(home).filter(|secret| sees_all || may_read(viewer, name, secret)) {
-                let Some(fingerprint) = secret.live().and_then(|version| version.reuse) else { continue };
+                let Some(fingerprint) = secret.live().and_then(|version| version.reuse.whole()) else { continue };
                 let (first, second) = places.entry(fingerprint).or_insert((name, None));
                 if *first != name {
                     second.get_or_insert(name);
@@ -40,7 +40,7 @@ impl<'a> Reuses<'a> {
 
     pub(super) fn finding(&self, viewer: &Viewer, subject: &Subject<'_>) -> Option<Finding> {
         let Subject { environment, secret, version, .. } = *subject;
-        let (first, second) = *self.0.get(&version.reuse?)?;
+        let (first, second) = *self.0.get(&version.reuse.whole()?)?;
         let other = if first == environment { second? } else { first };
         let is_secret = secret.about.kind != SecretType::Generic || version.seal.size_bytes >= REUSED_BYTES_MIN;
         (is_secret && (may_compare_all(viewer) || may_read(viewer, environment, secret))).then(|| {
@@ -63,7 +63,7 @@ pub(super) fn may_compare_all(viewer: &Viewer) -> bool {
 pub(super) fn too_long(subject: &Subject<'_>) -> Option<Finding> {
     let Subject { state, environment, secret, version } = *subject;
     let broken = state.guard().rules.about(environment, &secret.path, secret.about.kind);
-    let broken = broken.filter(|rule| rule.is_too_long(version.created, version.expires));
+    let broken = broken.filter(|rule| rule.is_too_long(version.created, version.expires.get()));
     let (rule, most_ms) = broken.filter_map(|rule| Some((rule, rule.ttl_ms_max?))).min_by_key(|(_, most_ms)| *most_ms)?;
     let detail =
         format!("rule {}: a version may be valid for at most {}", rule.name, between(Stamp(0), Stamp(0).plus_ms(most_ms)));

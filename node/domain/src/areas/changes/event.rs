@@ -133,7 +133,7 @@ impl Recorded for ChangesEvent {
         let mut dropped = false;
         for value in values {
             dropped |= value.payload.take().is_some();
-            value.reuse = None;
+            value.reuse = Default::default();
         }
         dropped
     }

@@ -193,7 +193,7 @@ impl Area for Changes {
                 self.close(request.id, outcome.clone(), at, digest)?;
             }
             ChangesEvent::Rewrapped { request, item, sealed } => {
-                let reuse = self.value(request.id, *item).ok_or("its pending value does not exist")?.reuse;
+                let reuse = self.value(request.id, *item).ok_or("its pending value does not exist")?.reuse.clone();
                 self.put(ChangesRow::Value((request.id, *item), Arc::new(Sealed { reuse, ..Sealed::clone(sealed) })), digest);
             }
             ChangesEvent::Exempted { .. } => {}

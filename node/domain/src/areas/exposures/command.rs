@@ -5,6 +5,7 @@ use crate::areas::{Described, Recorded};
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath};
 use crate::operation::Operation;
 use crate::record::What;
+use crate::secret::fingerprints::Fingerprints;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 
@@ -56,7 +57,13 @@ pub enum ExposuresUpkeep {
     Prune {
         secrets: Vec<SecretId>,
     },
+    Parse {
+        secrets: Vec<ParsedSecret>,
+    },
 }
+
+/// A secret, and the fingerprints of its versions that an earlier release wrote.
+pub type ParsedSecret = (SecretId, Vec<(u64, Fingerprints)>);
 
 /// What must be remembered of an audit record. Copies sort first, because they identify the versions of other facts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -104,6 +111,10 @@ pub enum ExposuresEvent {
     Pruned {
         secrets: Vec<SecretId>,
     },
+    /// The list is empty in the audit log.
+    Parsed {
+        secrets: Vec<ParsedSecret>,
+    },
 }
 
 impl Described for ExposuresCommand {
@@ -128,17 +139,20 @@ impl Recorded for ExposuresEvent {
             Self::Opened { .. } => Operation::ExposureOpen,
             Self::SignedOff { .. } => Operation::ExposureSignOff,
             Self::AccountSignedOff { .. } => Operation::AccountSignOff,
-            Self::Searched { .. } | Self::Noted { .. } | Self::Advanced { .. } | Self::Pruned { .. } => Operation::ExposureIndex,
+            Self::Searched { .. } | Self::Noted { .. } | Self::Advanced { .. } | Self::Pruned { .. } | Self::Parsed { .. } => {
+                Operation::ExposureIndex
+            }
         }
     }
 
     fn about_what(&self) -> What<'_> {
         match self {
             Self::Opened { cause: ExposureCause::Leak, .. } => What::system("leak"),
+            Self::Opened { cause: ExposureCause::Emergency, .. } => What::system("emergency"),
             Self::Opened { cause, .. } => What::system(cause.principal().map_or("break-glass", PrincipalName::as_str)),
             Self::SignedOff { environment, path, version, .. } => What::secret(environment, path, version.secret, version.number),
             Self::AccountSignedOff { account: name, .. } | Self::Searched { leaver: name } => What::system(name.as_str()),
-            Self::Noted { .. } | Self::Advanced { .. } | Self::Pruned { .. } => What::system(""),
+            Self::Noted { .. } | Self::Advanced { .. } | Self::Pruned { .. } | Self::Parsed { .. } => What::system(""),
         }
     }
 
@@ -148,6 +162,11 @@ impl Recorded for ExposuresEvent {
 
     fn varying_bytes(&self) -> usize {
         codec::encoded_bytes(self)
+    }
+
+    fn drop_payload(&mut self) -> bool {
+        let Self::Parsed { secrets } = self else { return false };
+        !std::mem::take(secrets).is_empty()
     }
 
     fn texts(&mut self) -> Vec<&mut String> {

@@ -1,20 +1,25 @@
 //! The stored rows. `state/exposures` folds the events that refer to secrets, and answers what is open.
 
+use super::rows::{self, clear, copy, mark, rows_of, set};
 use super::{
-    Access, Exposure, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, HOLDERS_MAX, Holder, Lineage, SignOff,
-    TokenName, TokenNames, ValueId, VersionId,
+    Access, Exposure, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, HOLDERS_MAX, Holder, Lineage, Revocation,
+    SignOff, TokenName, TokenNames, ValueId, VersionId,
 };
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, Stamp};
 use crate::record::{At, Digest};
+use crate::secret::fingerprints::Fingerprint;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::ops::{Bound, RangeInclusive};
 
 /// A value with this many holders names no further person.
 const NAMED_PEOPLE: usize = 1_024;
 /// The same for other principals, such as the subjects of CI jobs. They also get only half of `HOLDERS_MAX`.
 const NAMED_PROGRAMS: usize = 128;
+/// If one cause has exposed a credential in more secrets, only this many are considered for each of the others.
+const COMPARED_SOURCES: usize = 64;
 
 /// Rows about a value stay while a version has it, and afterwards until the leader needs the room.
 #[derive(Clone, Debug, Default)]
@@ -23,8 +28,11 @@ pub struct Exposures {
     sign_offs: OrdMap<(ValueId, ExposureCause), SignOff>,
     holders: OrdMap<(ValueId, Holder), Access>,
     lineages: OrdMap<ValueId, Lineage>,
-    /// Invariant: follows from `lineages`. Each value at its origin, with a secret that has had it.
-    copies: OrdSet<(ValueId, SecretId)>,
+    revocations: OrdMap<ValueId, Revocation>,
+    /// Invariant: the keys of `lineages`.
+    lineage_index: OrdSet<(Fingerprint, SecretId)>,
+    /// Invariant: the keys of `exposed`.
+    exposed_index: OrdSet<(Fingerprint, ExposureCause, SecretId)>,
     departures: OrdMap<PrincipalName, Departure>,
     accounts: OrdSet<(PrincipalName, PrincipalName)>,
     unread: OrdSet<Revision>,
@@ -68,6 +76,7 @@ pub enum ExposuresRow {
     Unread(Revision),
     Progress(Progress),
     TokenName(TokenName),
+    Revocation(ValueId, Revocation),
 }
 
 impl Exposures {
@@ -119,13 +128,53 @@ impl Exposures {
         self.holders.keys().any(|(_, holder)| matches!(holder, Holder::Named(name) if name == principal))
     }
 
-    /// The value itself, and the same value in each secret that it was copied to or from.
-    #[must_use]
-    pub fn copies_of(&self, value: ValueId) -> Vec<ValueId> {
-        let Some(lineage) = self.lineages.get(&value) else { return vec![value] };
-        let origin = ValueId { secret: lineage.origin, ..value };
-        let copies = self.copies.range((origin, SecretId(0))..=(origin, SecretId(u64::MAX)));
-        copies.map(|(_, secret)| ValueId { secret: *secret, ..value }).collect()
+    /// The value itself, and the copies of it that were made below feature level 16.
+    pub(crate) fn linked_copies(&self, value: ValueId) -> Vec<ValueId> {
+        if !self.lineages.contains_key(&value) {
+            return vec![value];
+        }
+        let others = self.remembered_in(value.fingerprint).map(|secret| ValueId { secret, ..value });
+        others.filter(|other| self.are_linked(value, *other)).collect()
+    }
+
+    pub(crate) fn are_linked(&self, one: ValueId, other: ValueId) -> bool {
+        self.lineage(one).zip(self.lineage(other)).is_some_and(|(one, other)| one.origin == other.origin)
+    }
+
+    pub(crate) fn lineage(&self, value: ValueId) -> Option<Lineage> {
+        self.lineages.get(&value).copied()
+    }
+
+    /// The secrets that have a lineage of this credential.
+    pub(crate) fn remembered_in(&self, fingerprint: Fingerprint) -> impl Iterator<Item = SecretId> {
+        self.lineage_index.range((fingerprint, SecretId(0))..=(fingerprint, SecretId(u64::MAX))).map(|(_, secret)| *secret)
+    }
+
+    /// The exposures of a value, and then those of the same credential in other secrets.
+    pub(crate) fn exposures_of_credential(&self, value: ValueId) -> Vec<(ValueId, &ExposureCause, &Exposure)> {
+        let mut found: Vec<_> = self.causes_of(value).map(|(cause, exposure)| (value, cause, exposure)).collect();
+        let mut start = Bound::Included((value.fingerprint, ExposureCause::Leak, SecretId(0)));
+        loop {
+            let rest = self.exposed_index.range((start, Bound::Unbounded));
+            let mut rest = rest.take_while(|key| key.0 == value.fingerprint).peekable();
+            let Some((_, cause, _)) = rest.peek().copied() else { return found };
+            let sources =
+                rest.take_while(|key| key.1 == *cause).take(COMPARED_SOURCES).map(|key| ValueId { secret: key.2, ..value });
+            found.extend(sources.filter_map(|source| Some((source, cause, self.exposed.get(&(source, cause.clone()))?))));
+            start = Bound::Excluded((value.fingerprint, cause.clone(), SecretId(u64::MAX)));
+        }
+    }
+
+    pub(crate) fn is_known_to_anyone(&self, value: ValueId) -> bool {
+        self.causes_of(value).next().is_some() || rows_of(&self.holders, value, first_holder()).next().is_some()
+    }
+
+    pub(crate) fn revocation(&self, value: ValueId) -> Option<&Revocation> {
+        self.revocations.get(&value)
+    }
+
+    pub(crate) fn revocations_of(&self, secret: SecretId) -> impl Iterator<Item = (ValueId, &Revocation)> {
+        self.revocations.range(all_of(secret)).map(|(value, revocation)| (*value, revocation))
     }
 
     pub(crate) fn causes_of(&self, value: ValueId) -> impl Iterator<Item = (&ExposureCause, &Exposure)> {
@@ -155,7 +204,7 @@ impl Exposures {
 
     /// The values that a version which is no longer kept may have had.
     pub(crate) fn spanning(&self, VersionId { secret, number }: VersionId) -> Vec<ValueId> {
-        let own = self.lineages.range(ValueId { secret, fingerprint: [0; 16] }..=ValueId { secret, fingerprint: [u8::MAX; 16] });
+        let own = self.lineages.range(all_of(secret));
         own.filter(|(_, lineage)| (lineage.first..=lineage.last).contains(&number)).map(|(value, _)| *value).collect()
     }
 
@@ -175,14 +224,14 @@ impl Exposures {
     pub(crate) fn open(&mut self, key: (ValueId, ExposureCause), access: Access, at: &At<'_>, digest: &mut Digest) {
         let (access, since) = self.exposed.get(&key).map_or((access, at.stamp), |known| (known.access, known.since));
         let exposure = Exposure { access, since, record: at.seq };
-        set(&mut self.exposed, key, Some(exposure), ExposuresRow::Exposed, digest);
+        self.set_exposure(key, Some(exposure), digest);
     }
 
     /// Removes the exposures that this cause has opened since then.
     pub(crate) fn withdraw(&mut self, cause: &ExposureCause, since: Stamp, digest: &mut Digest) {
         let opened = self.exposed.iter().filter(|(key, exposure)| key.1 == *cause && exposure.since >= since);
         for key in opened.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
-            set(&mut self.exposed, key, None, ExposuresRow::Exposed, digest);
+            self.set_exposure(key, None, digest);
         }
     }
 
@@ -211,11 +260,11 @@ impl Exposures {
         set(&mut self.holders, (value, holder), Some(access), ExposuresRow::Holder, digest);
     }
 
-    /// Records that two versions, each given by its value and number, have the same value.
+    /// Below feature level 16, records that two versions, each given by its value and number, have the same value.
     pub(crate) fn link(&mut self, from: (ValueId, u64), to: (ValueId, u64), digest: &mut Digest) {
         let origin = self.lineages.get(&from.0).map_or(from.0.secret, |known| known.origin);
         if self.lineages.get(&to.0).is_some_and(|known| known.origin != origin) {
-            for copy in self.copies_of(to.0) {
+            for copy in self.linked_copies(to.0) {
                 let merged = self.lineages.get(&copy).map(|known| Lineage { origin, ..*known });
                 self.set_lineage(copy, merged, digest);
             }
@@ -226,8 +275,36 @@ impl Exposures {
         }
     }
 
+    /// Records that the version with this number had the value.
+    pub(crate) fn extend_lineage(&mut self, value: ValueId, number: u64, digest: &mut Digest) {
+        let known = self.lineage(value).unwrap_or(Lineage { origin: value.secret, first: number, last: number });
+        self.set_lineage(value, Some(Lineage { first: known.first.min(number), last: known.last.max(number), ..known }), digest);
+    }
+
+    pub(crate) fn set_revocation(&mut self, value: ValueId, revocation: Option<Revocation>, digest: &mut Digest) {
+        set(&mut self.revocations, value, revocation, ExposuresRow::Revocation, digest);
+    }
+
+    /// Everyone who knows `from` knows `to`.
+    pub(crate) fn copy_rows(&mut self, from: ValueId, to: ValueId, digest: &mut Digest) {
+        for (cause, exposure) in self.causes_of(from).map(|(cause, exposure)| (cause.clone(), *exposure)).collect::<Vec<_>>() {
+            if self.exposed.get(&(to, cause.clone())).is_none_or(|known| cause.reopens() && known.record < exposure.record) {
+                self.set_exposure((to, cause), Some(exposure), digest);
+            }
+        }
+        copy(&mut self.sign_offs, (from, ExposureCause::Leak), to, ExposuresRow::SignedOff, digest);
+        copy(&mut self.holders, (from, first_holder()), to, ExposuresRow::Holder, digest);
+        if let Some(lineage) = self.lineage(from) {
+            self.set_lineage(to, self.lineage(to).or(Some(lineage)), digest);
+            [lineage.first, lineage.last].into_iter().for_each(|number| self.extend_lineage(to, number, digest));
+        }
+    }
+
     pub(crate) fn forget(&mut self, value: ValueId, digest: &mut Digest) {
-        clear(&mut self.exposed, (value, ExposureCause::Leak), ExposuresRow::Exposed, digest);
+        for cause in self.causes_of(value).map(|(cause, _)| cause.clone()).collect::<Vec<_>>() {
+            self.set_exposure((value, cause), None, digest);
+        }
+        self.set_revocation(value, None, digest);
         clear(&mut self.sign_offs, (value, ExposureCause::Leak), ExposuresRow::SignedOff, digest);
         clear(&mut self.holders, (value, first_holder()), ExposuresRow::Holder, digest);
         self.set_lineage(value, None, digest);
@@ -255,15 +332,13 @@ impl Exposures {
         (self.progress != Progress::default()).then_some(ExposuresRow::Progress(self.progress))
     }
 
+    fn set_exposure(&mut self, key: (ValueId, ExposureCause), exposure: Option<Exposure>, digest: &mut Digest) {
+        rows::index(&mut self.exposed_index, (key.0.fingerprint, key.1.clone(), key.0.secret), exposure.is_some());
+        set(&mut self.exposed, key, exposure, ExposuresRow::Exposed, digest);
+    }
+
     fn set_lineage(&mut self, value: ValueId, lineage: Option<Lineage>, digest: &mut Digest) {
-        let entry = |lineage: Lineage| (ValueId { secret: lineage.origin, ..value }, value.secret);
-        let (old, new) = (self.lineages.get(&value).copied().map(entry), lineage.map(entry));
-        if old != new {
-            if let Some(old) = old {
-                self.copies.remove(&old);
-            }
-            self.copies.extend(new);
-        }
+        rows::index(&mut self.lineage_index, (value.fingerprint, value.secret), lineage.is_some());
         set(&mut self.lineages, value, lineage, ExposuresRow::Lineage, digest);
     }
 
@@ -287,7 +362,7 @@ impl Area for Exposures {
     type Event = ExposuresEvent;
     type Row = ExposuresRow;
 
-    const ROWS: u8 = 245;
+    const ROWS: u8 = rows::ROWS;
 
     fn fold(&mut self, event: &ExposuresEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         use ExposuresEvent as E;
@@ -303,7 +378,7 @@ impl Area for Exposures {
             }
             E::Advanced { through, is_unread } => self.advance(*through, *is_unread, digest),
             // These refer to secrets: `State::fold_exposures`.
-            E::Opened { .. } | E::SignedOff { .. } | E::Noted { .. } | E::Pruned { .. } => {}
+            E::Opened { .. } | E::SignedOff { .. } | E::Noted { .. } | E::Pruned { .. } | E::Parsed { .. } => {}
         }
         Ok(())
     }
@@ -320,11 +395,13 @@ impl Area for Exposures {
             .chain(self.unread().map(R::Unread))
             .chain(self.progress_row())
             .chain(self.token_names.0.iter().cloned().map(R::TokenName))
+            .chain(self.revocations.iter().map(|(value, revocation)| R::Revocation(*value, revocation.clone())))
     }
 
     fn take(&mut self, row: ExposuresRow) {
         match row {
-            ExposuresRow::Exposed(key, exposure) => self.exposed.extend([(key, exposure)]),
+            ExposuresRow::Exposed(key, exposure) => self.set_exposure(key, Some(exposure), &mut Digest::idle()),
+            ExposuresRow::Revocation(value, revocation) => self.revocations.extend([(value, revocation)]),
             ExposuresRow::SignedOff(key, sign_off) => self.sign_offs.extend([(key, sign_off)]),
             ExposuresRow::Holder(key, access) => self.holders.extend([(key, access)]),
             ExposuresRow::Lineage(value, lineage) => self.set_lineage(value, Some(lineage), &mut Digest::idle()),
@@ -349,51 +426,6 @@ fn first_holder() -> Holder {
     Holder::Group(String::new())
 }
 
-/// The entries of one value. `least` is the smallest second half that a key can have.
-fn rows_of<K: Ord + Clone, V: Clone>(map: &OrdMap<(ValueId, K), V>, value: ValueId, least: K) -> impl Iterator<Item = (&K, &V)> {
-    map.range((value, least)..).take_while(move |(key, _)| key.0 == value).map(|(key, entry)| (&key.1, entry))
-}
-
-fn clear<K: Ord + Clone, V: Clone + PartialEq>(
-    map: &mut OrdMap<(ValueId, K), V>,
-    (value, least): (ValueId, K),
-    row: fn((ValueId, K), V) -> ExposuresRow,
-    digest: &mut Digest,
-) {
-    let keys: Vec<K> = rows_of(map, value, least).map(|(key, _)| key.clone()).collect();
-    for key in keys {
-        set(map, (value, key), None, row, digest);
-    }
-}
-
-fn set<K: Ord + Clone, V: Clone + PartialEq>(
-    map: &mut OrdMap<K, V>,
-    key: K,
-    new: Option<V>,
-    row: fn(K, V) -> ExposuresRow,
-    digest: &mut Digest,
-) {
-    if map.get(&key) == new.as_ref() {
-        return;
-    }
-    let old = match new {
-        Some(new) => {
-            digest.add(Exposures::ROWS, &row(key.clone(), new.clone()));
-            map.insert(key.clone(), new)
-        }
-        None => map.remove(&key),
-    };
-    if let Some(old) = old {
-        digest.subtract(Exposures::ROWS, &row(key, old));
-    }
-}
-
-fn mark<K: Ord + Clone>(members: &mut OrdSet<K>, key: K, is_member: bool, row: fn(K) -> ExposuresRow, digest: &mut Digest) {
-    if members.remove(&key).is_some() {
-        digest.subtract(Exposures::ROWS, &row(key.clone()));
-    }
-    if is_member {
-        digest.add(Exposures::ROWS, &row(key.clone()));
-        members.insert(key);
-    }
+fn all_of(secret: SecretId) -> RangeInclusive<ValueId> {
+    ValueId { secret, fingerprint: [0; 16] }..=ValueId { secret, fingerprint: [u8::MAX; 16] }
 }

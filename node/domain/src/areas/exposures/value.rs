@@ -1,13 +1,13 @@
 //! Values, who knows them, and why that matters.
 
-use crate::ids::{PrincipalName, Revision, SecretId, Stamp};
-use crate::operation::Operation;
+use crate::ids::{ConnectionName, PrincipalName, Revision, SecretId, Stamp};
+use crate::operation::{CREDENTIALS_LEVEL, MAINTENANCE_LEVEL, Operation};
 use crate::rejection::Rejection;
 use crate::secret::Version;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// One value of one secret, in whichever versions it appears. Records name a [`VersionId`] instead, so that they contain no fingerprint.
+/// One credential of one secret, in whichever versions it appears. Records name a [`VersionId`] instead, so that they contain no fingerprint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct ValueId {
@@ -16,10 +16,15 @@ pub struct ValueId {
 }
 
 impl ValueId {
-    /// The value of a version. The earliest releases stored no fingerprint.
+    /// The credentials in a version.
+    pub fn all_in(secret: SecretId, version: &Version) -> impl Iterator<Item = ValueId> {
+        version.credentials().iter().map(move |fingerprint| ValueId { secret, fingerprint: *fingerprint })
+    }
+
+    /// Stands for whatever else the pruned versions of a secret contained. It equals nothing in another secret.
     #[must_use]
-    pub fn of(secret: SecretId, version: &Version) -> ValueId {
-        ValueId { secret, fingerprint: version.reuse.unwrap_or(version.seal.value_id) }
+    pub fn forgotten(secret: SecretId) -> ValueId {
+        ValueId { secret, fingerprint: u128::from(secret.0).to_be_bytes() }
     }
 }
 
@@ -33,17 +38,28 @@ pub struct VersionId {
     pub number: u64,
 }
 
-/// Stored for a value that was written again, copied or promoted.
-///
-/// Values that are merely equal are not linked. Otherwise a writer could confirm a guess by seeing their own secret listed.
+/// The versions of a secret that had a credential.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// The same for all copies of the value.
+    /// Equal for copies that were made below feature level 16. Since then it is the secret itself.
     pub origin: SecretId,
     /// The first version with the value. With `last`, it identifies the value in records about versions that are no longer kept.
     pub first: u64,
     /// The last version with the value.
     pub last: u64,
+}
+
+/// What is known about a replaced credential of a secret with a rotation target. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Revocation {
+    /// The target has revoked it.
+    Confirmed,
+    /// It works until the target revokes this key.
+    Key(String),
+    /// It works until a rotation through this connection has replaced the password of the account with this hash.
+    Password(ConnectionName, u64),
+    /// The target never recognized it, so only a person can confirm its revocation.
+    Unidentified,
 }
 
 /// How someone came to know a value. For one who did both, the smaller is stored.
@@ -108,6 +124,8 @@ pub enum ExposureCause {
     Compromised(PrincipalName),
     /// This principal was disabled, deleted or offboarded.
     Leaver(PrincipalName),
+    /// An emergency rotation was requested for it.
+    Emergency,
 }
 
 impl ExposureCause {
@@ -116,9 +134,11 @@ impl ExposureCause {
     /// # Errors
     /// When it is no cause.
     pub fn parse(text: &str) -> Result<ExposureCause, Rejection> {
-        let invalid = || Rejection::invalid("a cause is leak, break-glass:ID, compromised:PRINCIPAL or leaver:PRINCIPAL");
+        let invalid =
+            || Rejection::invalid("a cause is leak, emergency, break-glass:ID, compromised:PRINCIPAL or leaver:PRINCIPAL");
         match text.split_once(':') {
             None if text == "leak" => Ok(Self::Leak),
+            None if text == "emergency" => Ok(Self::Emergency),
             Some(("break-glass", id)) => id.parse().map(Self::BreakGlass).map_err(|_| invalid()),
             Some(("compromised", name)) => Ok(Self::Compromised(PrincipalName::parse(name)?)),
             Some(("leaver", name)) => Ok(Self::Leaver(PrincipalName::parse(name)?)),
@@ -130,9 +150,19 @@ impl ExposureCause {
     #[must_use]
     pub fn principal(&self) -> Option<&PrincipalName> {
         match self {
-            Self::Leak | Self::BreakGlass(_) => None,
+            Self::Leak | Self::Emergency | Self::BreakGlass(_) => None,
             Self::Compromised(name) | Self::Leaver(name) => Some(name),
         }
+    }
+
+    /// Whether another report cancels a sign-off. A value may leak again, but a person leaves only once.
+    pub(crate) fn reopens(&self) -> bool {
+        matches!(self, Self::Leak | Self::Emergency | Self::Compromised(_))
+    }
+
+    /// The feature level from which members can read it.
+    pub(crate) fn level(&self) -> u32 {
+        if *self == Self::Emergency { CREDENTIALS_LEVEL } else { MAINTENANCE_LEVEL }
     }
 
     /// A clause for people. `label` says how to show a principal.
@@ -140,6 +170,7 @@ impl ExposureCause {
         let verb = access.word();
         match self {
             Self::Leak => "a scan has found it".to_owned(),
+            Self::Emergency => "an emergency rotation was requested for it".to_owned(),
             Self::BreakGlass(id) => format!("it was {verb} under break-glass request {id}"),
             Self::Compromised(name) => format!("{} {verb} it, and was reported as compromised", label(name)),
             Self::Leaver(name) => format!("{} {verb} it, and has left", label(name)),
@@ -151,6 +182,7 @@ impl fmt::Display for ExposureCause {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Leak => formatter.write_str("leak"),
+            Self::Emergency => formatter.write_str("emergency"),
             Self::BreakGlass(id) => write!(formatter, "break-glass:{id}"),
             Self::Compromised(name) => write!(formatter, "compromised:{name}"),
             Self::Leaver(name) => write!(formatter, "leaver:{name}"),

@@ -79,8 +79,12 @@ impl ExpirySettings {
     /// When a version is due for rotation by its secret's type. It stays readable after that.
     #[must_use]
     pub fn due_of(&self, secret: &Secret, version: &Version) -> Option<Stamp> {
-        let by_type = || self.period_ms(secret.about.kind).map(|ms| version.created.plus_ms(ms));
-        match secret.due_of(version) {
+        self.due_from(version.value_created(), secret, version)
+    }
+
+    fn due_from(&self, start: Stamp, secret: &Secret, version: &Version) -> Option<Stamp> {
+        let by_type = || self.period_ms(secret.about.kind).map(|ms| start.plus_ms(ms));
+        match stored_due_from(start, secret, version) {
             stored if secret.about.ttl_ms.is_some() => stored,
             Some(stored) if self.set_period_ms(secret.about.kind).is_none() => Some(stored),
             _ => by_type(),
@@ -91,7 +95,12 @@ impl ExpirySettings {
     #[must_use]
     pub fn schedule_date_of(&self, secret: &Secret, version: &Version) -> Option<Stamp> {
         let is_set = secret.about.ttl_ms.is_none() && self.set_period_ms(secret.about.kind).is_some();
-        if is_set { self.due_of(secret, version) } else { version.expires }
+        let start = version.in_use_since();
+        if is_set {
+            self.due_from(start, secret, version)
+        } else {
+            stored_due_from(start, secret, version).or(secret.end_of(version))
+        }
     }
 
     /// The stage of a secret's current value, with its type's date. `None` before the lead time, or without a date.
@@ -99,7 +108,7 @@ impl ExpirySettings {
     pub fn stage_of(&self, secret: &Secret, now: Stamp) -> Option<(Stage, Stamp)> {
         let version = secret.live()?;
         let date = self.due_of(secret, version)?;
-        Some((self.stage_before(date, (secret.about.kind, version.created), now)?, date))
+        Some((self.stage_before(date, (secret.about.kind, version.value_created()), now)?, date))
     }
 
     /// The stage of a value that was written at `created` and has to be replaced by `date`.
@@ -108,10 +117,11 @@ impl ExpirySettings {
         if now >= date { Some(Stage::Overdue) } else { (now >= self.lead_start(date, kind, created)).then_some(Stage::Expiring) }
     }
 
-    /// When a secret's current value begins to be expiring.
+    /// When a secret's current value is rotated for its date, if Holdfast may do that.
     pub(crate) fn lead_start_of(&self, secret: &Secret) -> Option<Stamp> {
         let version = secret.live()?;
-        Some(self.lead_start(self.due_of(secret, version)?, secret.about.kind, version.created))
+        let start = version.in_use_since();
+        Some(self.lead_start(self.due_from(start, secret, version)?, secret.about.kind, start))
     }
 
     fn lead_start(&self, date: Stamp, kind: SecretType, created: Stamp) -> Stamp {
@@ -147,4 +157,10 @@ impl ExpirySettings {
     fn set_period_ms(&self, kind: SecretType) -> Option<u64> {
         self.types.get(&kind)?.period_ms
     }
+}
+
+/// The period that applied when the version was written, counted from `start`.
+fn stored_due_from(start: Stamp, secret: &Secret, version: &Version) -> Option<Stamp> {
+    let due = secret.due_of(version)?;
+    Some(if start == version.created { due } else { start.plus_ms(due.0.saturating_sub(version.created.0).div_ceil(1000)) })
 }

@@ -129,9 +129,9 @@ impl Restore<'_> {
     fn of_exposures(&self, event: &ExposuresEvent) -> AfterRestore<ExposuresEvent> {
         use ExposuresEvent as E;
         match event {
-            E::Opened { .. } => reapply_if(self.current.members().level() >= MAINTENANCE_LEVEL, event, Review),
+            E::Opened { cause, .. } => reapply_if(self.current.members().level() >= cause.level(), event, Review),
             E::SignedOff { .. } | E::AccountSignedOff { .. } => Lost,
-            E::Searched { .. } | E::Noted { .. } | E::Advanced { .. } | E::Pruned { .. } => Ignore,
+            E::Searched { .. } | E::Noted { .. } | E::Advanced { .. } | E::Pruned { .. } | E::Parsed { .. } => Ignore,
         }
     }
 

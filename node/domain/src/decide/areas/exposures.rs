@@ -3,17 +3,18 @@
 use super::break_glass::one_line;
 use crate::areas::AreaEvent;
 use crate::areas::exposures::{
-    Access, EXPOSURES_MAX, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, ValueId, VersionId,
+    Access, EXPOSURES_MAX, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, VersionId,
 };
 use crate::areas::offboarding::{ItemKind, Leaver};
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
-use crate::operation::{MAINTENANCE_LEVEL, Operation};
+use crate::operation::{CREDENTIALS_LEVEL, Operation};
 use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
-use crate::secret::Version;
-use crate::state::{State, ValuePlace};
+use crate::secret::Secret;
+use crate::state::{Exposed, ExposureView, State};
+use std::collections::BTreeSet;
 
 type Events = Result<Vec<Event>, Rejection>;
 
@@ -44,22 +45,44 @@ pub(super) fn upkeep(state: &State, _context: &Context, upkeep: &ExposuresUpkeep
         ExposuresUpkeep::Note { facts, archived } => vec![recorded(ExposuresEvent::Noted { facts, archived })],
         ExposuresUpkeep::Advance { through, is_unread } => vec![recorded(ExposuresEvent::Advanced { through, is_unread })],
         ExposuresUpkeep::Prune { secrets } => vec![recorded(ExposuresEvent::Pruned { secrets })],
+        ExposuresUpkeep::Parse { secrets } => {
+            state.check_feature(CREDENTIALS_LEVEL, "comparing credentials")?;
+            vec![recorded(ExposuresEvent::Parsed { secrets })]
+        }
     };
     Ok((events, Answer::Done))
 }
 
 /// The record that these versions are exposed, if there are any and all members can read it.
 pub(super) fn opened(state: &State, cause: ExposureCause, versions: Vec<(VersionId, Access)>) -> Option<Event> {
-    let is_recorded = !versions.is_empty() && state.members().level() >= MAINTENANCE_LEVEL;
+    let is_recorded = !versions.is_empty() && state.members().level() >= cause.level();
     is_recorded.then(|| recorded(ExposuresEvent::Opened { cause, versions }))
+}
+
+/// The exposure that an emergency rotation opens, unless a scan or a compromised principal already accounts for it.
+pub(in crate::decide) fn of_emergency(state: &State, environment: &EnvironmentName, secrets: &[&Secret]) -> Option<Event> {
+    let mut versions = Vec::new();
+    for secret in secrets {
+        let is_reported = |exposed: &Exposed<'_>| {
+            let primary = secret.live().map_or(&[][..], |live| live.reuse.primary());
+            exposed.is_open() && exposed.cause.reopens() && primary == [exposed.place.value.fingerprint]
+        };
+        let current =
+            (!ExposureView::public(state).of_secret(environment, secret).iter().any(is_reported)).then_some(secret.newest);
+        let in_grace = state.rotation.of(environment).runs.get(&secret.id).filter(|run| run.is_finished());
+        let numbers = current.into_iter().chain(in_grace.map(|run| run.beginning.from));
+        versions.extend(numbers.map(|number| (VersionId { secret: secret.id, number }, Access::Read)));
+    }
+    opened(state, ExposureCause::Emergency, versions)
 }
 
 /// Only a caller who could replace a value may declare it exposed.
 fn report(desk: &Desk<'_>, cause: &ExposureCause, versions: &[(VersionId, Access)]) -> Events {
     desk.permit_system(Capability::Audit, "")?;
     let (state, asking) = (desk.state, desk.asking());
+    let view = ExposureView::of(state, &asking);
     let may_replace = |version: VersionId| {
-        let mut places = state.values_of(version).into_iter().flat_map(|value| state.places_of(value));
+        let mut places = state.values_of(version).into_iter().flat_map(|value| view.places_of(value));
         places.any(|at| state.authorize(&asking, Capability::Update, Some(at.environment), at.secret.path.as_str()).is_ok())
     };
     let versions: Vec<_> = versions.iter().copied().filter(|(version, _)| may_replace(*version)).collect();
@@ -80,16 +103,12 @@ fn sign_off(
     if let Some(expected) = expected.filter(|expected| *expected != secret.newest) {
         return Err(Rejection::conflict(path, secret.newest, expected));
     }
-    // The current value, or else the one whose revocation has not succeeded: nothing else would close that.
-    let open_causes = |version: &Version| {
-        let all = state.exposures_of_value(ValueId::of(secret.id, version));
-        let open = all.into_iter().filter(|exposed| exposed.sign_off.is_none()).map(|exposed| exposed.cause.clone());
-        (version.number, open.filter(|cause| wanted.is_empty() || wanted.contains(cause)).collect::<Vec<_>>())
-    };
-    let place = |version| ValuePlace { environment, secret, value: ValueId::of(secret.id, version) };
-    let unrevoked = secret.versions.iter().filter(|version| state.awaits_revocation(place(*version)));
-    let mut candidates = secret.live().into_iter().chain(unrevoked).map(open_causes);
-    let (number, causes) = candidates.find(|(_, causes)| !causes.is_empty()).unwrap_or_default();
+    let asking = desk.asking();
+    let mut open = ExposureView::of(state, &asking).of_secret(environment, secret);
+    open.retain(|exposed| exposed.is_open() && (wanted.is_empty() || wanted.contains(exposed.cause)));
+    let replaced = open.first().filter(|first| !first.place.is_current()).and_then(|first| first.place.version());
+    let number = replaced.map_or(secret.newest, |version| version.number);
+    let causes = Vec::from_iter(open.iter().map(|exposed| exposed.cause.clone()).collect::<BTreeSet<_>>());
     if causes.is_empty() || wanted.iter().any(|cause| !causes.contains(cause)) {
         return Err(Rejection::not_found("exposure", format!("of the current value of {path}")));
     }

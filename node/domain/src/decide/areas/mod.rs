@@ -8,7 +8,7 @@ pub(crate) mod break_glass;
 pub(super) mod changes;
 pub(super) mod credentials;
 mod entities;
-mod exposures;
+pub(super) mod exposures;
 mod leases;
 mod lockout;
 mod offboarding;

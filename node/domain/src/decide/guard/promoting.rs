@@ -21,7 +21,7 @@ impl Desk<'_> {
     pub(super) fn plan_promotion(&self, from: EnvironmentName, to: EnvironmentName, items: Vec<PromotionItem>) -> Decided {
         check_shape(&from, &to, &items)?;
         self.permit_promotion(&from, &to, &items)?;
-        let items = self.as_told(&to, items);
+        let items = self.as_told(&from, &to, items);
         self.check_own_plans(&from, &to, &items)?;
         self.check_fresh(&from, &to, &items)?;
         let plan = Promotion {

@@ -83,9 +83,9 @@ impl Desk<'_> {
                 path,
                 kind,
                 checked: held.filter(|held| held.value_id == newest.seal.value_id).map(|held| &held.checked),
-                reuse: newest.reuse,
+                reuse: newest.reuse.whole(),
                 created: newest.created,
-                expires: newest.expires,
+                expires: newest.expires.get(),
             },
         )?;
         Ok((read, alert))

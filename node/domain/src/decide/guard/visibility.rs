@@ -10,13 +10,24 @@ use crate::state::State;
 
 impl Desk<'_> {
     /// The items as the caller may know them: without read permission on a target, only whether it exists. An equal value is then
-    /// written again, because skipping it would show in the versions and in the approvals needed.
-    pub(super) fn as_told(&self, to: &EnvironmentName, items: Vec<PromotionItem>) -> Vec<PromotionItem> {
+    /// written again, because skipping it would show in the versions and in the approvals needed, unless it came from that very source.
+    pub(super) fn as_told(&self, from: &EnvironmentName, to: &EnvironmentName, items: Vec<PromotionItem>) -> Vec<PromotionItem> {
         let told = |item: PromotionItem| {
             let may_read = self.state.authorize(&self.asking(), Capability::Read, Some(to), item.to.as_str()).is_ok();
-            if may_read { item } else { PromotionItem { difference: item.difference.of_the_whole(), ..item } }
+            let mut difference = item.difference.of_the_whole();
+            if !item.is_written() && self.is_promoted_already(from, to, &item) == Some(true) {
+                difference.kind = DifferenceKind::Same;
+            }
+            if may_read { item } else { PromotionItem { difference, ..item } }
         };
         items.into_iter().map(told).collect()
+    }
+
+    /// Whether the target's value was taken from the source, and the source has not changed since.
+    fn is_promoted_already(&self, from: &EnvironmentName, to: &EnvironmentName, item: &PromotionItem) -> Option<bool> {
+        let source = self.state.environments.get(from)?.secrets.get(&item.from)?;
+        let (id, number) = self.state.environments.get(to)?.secrets.get(&item.to)?.live()?.reuse.origin()?.source;
+        Some(id == source.id && source.version(number)?.reuse.is_same_value(&source.version(item.from_version)?.reuse))
     }
 
     /// What a plan tells of the values that stand at its targets makes it a read of them.

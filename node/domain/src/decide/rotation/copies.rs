@@ -50,24 +50,23 @@ impl State {
         })
     }
 
-    fn is_unsealed_for(&self, asking: &Asking<'_>, environment: &EnvironmentName, path: &str) -> bool {
+    pub(in crate::decide) fn is_unsealed_for(&self, asking: &Asking<'_>, environment: &EnvironmentName, path: &str) -> bool {
         self.check_open_at(environment, path).is_ok()
             && self.check_protective_seal(Some(&asking.token.accessor), environment, asking.now).is_ok()
     }
 
     /// The caller needs `read` on both. Otherwise they could confirm a guess, or learn one value from the other.
     fn equal_values<'a>(&'a self, asking: &Asking<'_>, values: &[ValueAt<'a>]) -> Vec<(ValueAt<'a>, ValueAt<'a>)> {
-        let may_read = |at: &ValueAt<'_>| {
-            let path = at.secret.path.as_str();
-            self.authorize(asking, Capability::Read, Some(at.environment), path).is_ok()
-                && self.is_unsealed_for(asking, at.environment, path)
-        };
+        let may_read = |at: &ValueAt<'_>| self.may_compare(asking, at.environment, at.secret.path.as_str());
         let mut named: BTreeSet<_> = values.iter().map(|at| (at.secret.id, at.version)).collect();
         let (mut searched, mut found) = (BTreeSet::new(), Vec::new());
         for value in values.iter().copied().filter(may_read) {
-            let Some(fingerprint) = value.secret.version(value.version).and_then(|version| version.reuse) else { continue };
+            let Some(fingerprint) = value.secret.version(value.version).and_then(|version| version.reuse.whole()) else {
+                continue;
+            };
             let own = value.secret.versions.iter();
-            let own = own.filter(|version| version.state != VersionState::Destroyed && version.reuse == Some(fingerprint));
+            let own =
+                own.filter(|version| version.state != VersionState::Destroyed && version.reuse.whole() == Some(fingerprint));
             let others = searched.insert(fingerprint).then(|| self.secrets_with(fingerprint)).into_iter().flatten();
             let others = others.filter_map(|(id, environment)| {
                 let secret = self.environments.get(environment)?.secret_by_id(id)?;

@@ -8,7 +8,8 @@ use crate::decide::FOUNDER;
 use crate::ids::EnvironmentName;
 use crate::rejection::Rejection;
 use crate::rotation::{Asked, Generator, Home, Schedule, When};
-use crate::secret::Secret;
+use crate::secret::fingerprints::Generated;
+use crate::secret::{Secret, Version};
 use crate::state::State;
 use crate::words::words;
 use serde::{Deserialize, Serialize};
@@ -133,7 +134,7 @@ impl State {
     }
 
     /// Whether `rotate now` has to name this secret. A folder, a type or a reader does not select what `--ttl 0s` marks as permanent,
-    /// nor a value issued elsewhere that has its own `--never` schedule.
+    /// nor a value issued elsewhere that has its own `--never` schedule, nor a copy of a generated value.
     ///
     /// A selection by reader names no place at all, so it also spares canaries. It needs
     /// `audit`, whereas a selection by folder would reveal a canary to every writer.
@@ -184,12 +185,13 @@ impl Home {
         let schedule = self.schedule(secret);
         let is_never = schedule.is_some_and(|schedule| schedule.when == When::Never);
         let has_own_interval = !is_never && schedule.is_some_and(|schedule| schedule.is_of_one());
+        let inherited = secret.versions.last().map(Version::inherited_generator);
         let custody = match schedule {
             Some(schedule) if schedule.outside.is_some() => Custody::Connected,
             _ if self.belongs_to_target(secret) => return Custody::IssuedElsewhere(Origin::Disconnected),
             _ if has_own_interval => Custody::Generated,
             Some(schedule) if schedule.generator != Generator::default() => Custody::Generated,
-            Some(_) if self.is_generated(secret) => Custody::Generated,
+            Some(_) if self.is_generated(secret) || inherited == Some(Generated::Here) => Custody::Generated,
             _ if self.generator_of(secret).is_some() => Custody::Generated,
             _ => return Custody::IssuedElsewhere(Origin::Entered),
         };

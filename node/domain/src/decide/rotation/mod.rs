@@ -264,11 +264,13 @@ impl Desk<'_> {
     ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
         let (mut events, mut first_refusal, mut versions) =
             (Vec::with_capacity(paths.len()), None, Vec::with_capacity(paths.len()));
+        let mut leaked = Vec::new();
         for path in paths {
             let found = self.permit(capability, environment, path.clone());
             match found.and_then(|_| self.state.may_rotate_now(environment, path, is_emergency)) {
                 Ok(secret) => {
                     versions.push(secret.newest);
+                    leaked.extend(is_emergency.then_some(&**secret));
                     events.extend(self.state.overtaken(environment, secret));
                     let (environment, path, reason) = (environment.clone(), path.clone(), reason.to_owned());
                     let wanted = RotationEvent::Wanted { environment, path, secret: secret.id, reason, is_emergency };
@@ -282,6 +284,7 @@ impl Desk<'_> {
                 }
             }
         }
+        events.extend(super::areas::exposures::of_emergency(self.state, environment, &leaked));
         match first_refusal {
             Some(rejection) if versions.iter().all(|version| *version == 0) => Err(rejection),
             _ => Ok((events, versions)),

@@ -236,7 +236,7 @@ impl<'a> Bench<'a> {
             path: &self.secret.path,
             kind: self.secret.about.kind,
             checked: sealed.checked.as_deref(),
-            reuse: sealed.reuse,
+            reuse: sealed.reuse.whole(),
             created: self.now,
             expires: self.secret.about.expiry(self.now),
         };

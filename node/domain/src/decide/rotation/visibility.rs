@@ -46,7 +46,7 @@ impl State {
     /// which they are. So one counts only if whoever put each of the two values may read the other one: nobody learns that he guessed right.
     #[must_use]
     pub fn same_values(&self, environment: &EnvironmentName, secret: &Secret) -> Vec<&Arc<Secret>> {
-        let value = secret.live().and_then(|newest| newest.reuse);
+        let value = secret.live().and_then(|newest| newest.reuse.whole());
         let (Some(home), Some(value)) = (self.environments.get(environment), value) else { return Vec::new() };
         let others = self.secrets_within(value, environment).filter(|other| *other != secret.id).take(SAME_VALUES_MAX);
         let is_no_guess = |other: &&Arc<Secret>| {
@@ -74,7 +74,7 @@ impl State {
                 holders.extend(other.map(|other| (name, other)));
             }
         }
-        let value = secret.live().and_then(|newest| newest.reuse);
+        let value = secret.live().and_then(|newest| newest.reuse.whole());
         for (id, name) in value.into_iter().flat_map(|value| self.secrets_with(value)).take(SAME_VALUES_MAX) {
             let Some(other) = self.environments.get(name).and_then(|secrets| secrets.secret_by_id(id)) else { continue };
             if self.was_put_by_a_reader_of(&secret.path, environment, other)

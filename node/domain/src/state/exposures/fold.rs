@@ -1,5 +1,6 @@
 //! How records change the exposures. Nothing here fails: after a restore, a record may name versions that do not exist.
 
+use super::view::{Exposed, ExposureView};
 use crate::areas::break_glass::{BreakGlassEvent, RequestKind, Step};
 use crate::areas::credentials::CredentialsEvent;
 use crate::areas::entities::{Change, EntitiesEvent};
@@ -10,8 +11,9 @@ use crate::event::Event;
 use crate::identity::{IdentityEvent, user_principal};
 use crate::ids::{PrincipalName, Revision, Stamp};
 use crate::members::MembersEvent;
-use crate::operation::MAINTENANCE_LEVEL;
+use crate::operation::{CREDENTIALS_LEVEL, MAINTENANCE_LEVEL};
 use crate::record::At;
+use crate::rotation::RotationEvent;
 use crate::state::State;
 
 impl State {
@@ -24,7 +26,15 @@ impl State {
             return;
         }
         match event {
-            Event::SecretVersionAdded { .. } => self.follow_value(event),
+            Event::SecretVersionAdded { .. } if at.level < CREDENTIALS_LEVEL => self.link_version(event),
+            Event::SecretVersionAdded { .. } => self.follow_origin(event),
+            Event::Rotation(RotationEvent::RunStepped { environment, secret, step, .. }) => {
+                self.confirm_revocations(environment, *secret, step);
+            }
+            // Earlier searches left out stored credentials and pruned versions.
+            Event::Members(MembersEvent::LevelRaised { level }) if (at.level + 1..=*level).contains(&CREDENTIALS_LEVEL) => {
+                self.search_all_leavers(at);
+            }
             Event::Identity(IdentityEvent::UserDisabled { name }) => self.note_departure(&user_principal(name), at),
             Event::Identity(IdentityEvent::UserDeleted { name }) => {
                 self.note_departure(&user_principal(name), at);
@@ -54,29 +64,47 @@ impl State {
     fn fold_exposure_event(&mut self, event: &ExposuresEvent, at: &At<'_>) {
         match event {
             ExposuresEvent::Opened { cause, versions } => {
-                // A value that is found again may have leaked again. A person leaves only once.
-                let reopens = matches!(cause, ExposureCause::Leak | ExposureCause::Compromised(_));
-                versions.iter().for_each(|(version, access)| self.expose(*version, cause, *access, reopens, at));
+                versions.iter().for_each(|(version, access)| self.expose(*version, cause, *access, cause.reopens(), at));
             }
             ExposuresEvent::SignedOff { version, causes, reason, .. } => {
-                let (Some(value), Some(by)) = (self.kept_value(*version), at.actor) else { return };
-                for cause in causes {
+                let Some(by) = at.actor else { return };
+                for key in self.signed_off(*version, causes) {
                     let sign_off = SignOff { by: by.clone(), reason: reason.clone(), at: at.stamp, record: at.seq };
-                    self.areas.exposures.set_sign_off((value, cause.clone()), sign_off, &mut self.digest);
+                    self.areas.exposures.set_sign_off(key, sign_off, &mut self.digest);
                 }
             }
             ExposuresEvent::Noted { facts, archived } => facts.iter().for_each(|fact| self.note_fact(fact, *archived, at)),
             ExposuresEvent::Pruned { secrets } => {
                 let values = secrets.iter().flat_map(|secret| self.areas.exposures.values(*secret, *secret));
-                let gone: Vec<ValueId> = values.filter(|value| self.version_with(*value).is_none()).collect();
+                let gone: Vec<ValueId> = values.filter(|value| self.is_prunable(*value)).collect();
                 gone.into_iter().for_each(|value| self.areas.exposures.forget(value, &mut self.digest));
+            }
+            ExposuresEvent::Parsed { secrets } => {
+                secrets.iter().for_each(|(secret, versions)| self.fold_parsed(*secret, versions))
             }
             ExposuresEvent::AccountSignedOff { .. } | ExposuresEvent::Searched { .. } | ExposuresEvent::Advanced { .. } => {}
         }
     }
 
+    /// A sign-off covers what is open in its secret. Below feature level 16, it covers the version that it names.
+    fn signed_off(&self, version: VersionId, causes: &[ExposureCause]) -> Vec<(ValueId, ExposureCause)> {
+        if self.members.level() < CREDENTIALS_LEVEL {
+            return causes.iter().filter_map(|cause| Some((self.kept_values(version).pop()?, cause.clone()))).collect();
+        }
+        let Some((environment, secret)) = self.find_secret(version.secret) else { return Vec::new() };
+        let open = ExposureView::unrestricted(self).of_secret(environment, secret).into_iter().filter(Exposed::is_open);
+        open.map(|exposed| (exposed.place.value, exposed.cause.clone())).filter(|(_, cause)| causes.contains(cause)).collect()
+    }
+
+    fn kept_values(&self, id: VersionId) -> Vec<ValueId> {
+        self.kept_version(id).into_iter().flat_map(|version| ValueId::all_in(id.secret, version)).collect()
+    }
+
     fn expose(&mut self, version: VersionId, cause: &ExposureCause, access: Access, reopens: bool, at: &At<'_>) {
-        for value in self.values_of(version) {
+        // An emergency is about the credential that it rotates.
+        let rotated = self.kept_version(version).filter(|_| *cause == ExposureCause::Emergency);
+        let count = rotated.map_or(usize::MAX, |kept| kept.reuse.primary().len().max(1));
+        for value in self.values_of(version).into_iter().take(count) {
             if reopens || !self.is_exposed_by(value, cause) {
                 self.areas.exposures.open((value, cause.clone()), access, at, &mut self.digest);
             }
@@ -86,7 +114,7 @@ impl State {
     fn note_fact(&mut self, fact: &Fact, archived: Option<Revision>, at: &At<'_>) {
         match fact {
             Fact::Copied { from, to } => {
-                if let Some(value) = self.kept_value(*to) {
+                for value in self.kept_values(*to) {
                     self.link_copy(*from, (value, to.number));
                 }
             }
@@ -112,12 +140,12 @@ impl State {
         !name.as_str().contains('/') || self.areas.people.profile(name).is_some()
     }
 
-    /// Links a new version to the earlier ones with the same value, and to its source.
-    fn follow_value(&mut self, event: &Event) {
+    /// Links a new version to the earlier ones with the same value, and to its source. Records below feature level 16 are folded so.
+    fn link_version(&mut self, event: &Event) {
         let Event::SecretVersionAdded { environment, path, secret, version, sealed, .. } = event else { return };
-        let value = ValueId { secret: *secret, fingerprint: sealed.reuse.unwrap_or(sealed.seal.value_id) };
+        let value = ValueId { secret: *secret, fingerprint: sealed.reuse.whole().unwrap_or(sealed.seal.value_id) };
         let existing = self.environments.get(environment).and_then(|home| home.secrets.get(path));
-        let earlier = existing.and_then(|own| own.versions.iter().find(|old| ValueId::of(*secret, old) == value));
+        let earlier = existing.and_then(|own| own.versions.iter().find(|old| old.credentials() == [value.fingerprint]));
         if let Some(number) = earlier.map(|old| old.number) {
             self.areas.exposures.link((value, number), (value, *version), &mut self.digest);
         }
@@ -128,7 +156,7 @@ impl State {
 
     fn link_copy(&mut self, from: VersionId, to: (ValueId, u64)) {
         let source = ValueId { secret: from.secret, ..to.0 };
-        if self.kept_value(from).is_none_or(|kept| kept == source) {
+        if self.kept_version(from).is_none_or(|kept| kept.credentials().contains(&source.fingerprint)) {
             self.areas.exposures.link((source, from.number), to, &mut self.digest);
         }
     }
@@ -182,13 +210,17 @@ impl State {
         }
         let mut values = Vec::new();
         for (key, exposure) in &activity.exposures {
-            let read = exposure.fingerprint.map(|fingerprint| ValueId { secret: key.secret, fingerprint });
-            let read = read.or_else(|| self.kept_value(VersionId { secret: key.secret, number: key.version }));
-            values.extend(read.map(|value| (value, Access::Read)));
+            let version = VersionId { secret: key.secret, number: key.version };
+            let read = match exposure.fingerprint {
+                _ if at.level >= CREDENTIALS_LEVEL => self.values_of(version),
+                Some(fingerprint) => vec![ValueId { secret: key.secret, fingerprint }],
+                None => self.kept_values(version),
+            };
+            values.extend(read.into_iter().map(|value| (value, Access::Read)));
             let versions = self.find_secret(key.secret).into_iter().flat_map(|(_, secret)| &secret.versions);
             let later = versions.filter(|version| version.number > key.version && version.created <= ended);
             let theirs = later.filter(|version| version.created_by == incident.request.requester);
-            values.extend(theirs.map(|version| (ValueId::of(key.secret, version), Access::Entered)));
+            values.extend(theirs.flat_map(|version| ValueId::all_in(key.secret, version)).map(|value| (value, Access::Entered)));
         }
         for (value, access) in values {
             self.areas.exposures.open((value, ExposureCause::BreakGlass(id)), access, at, &mut self.digest);
@@ -206,6 +238,10 @@ impl State {
         for (id, ended) in ended.collect::<Vec<_>>() {
             self.expose_grant(id, ended, at);
         }
+        self.search_all_leavers(at);
+    }
+
+    fn search_all_leavers(&mut self, at: &At<'_>) {
         let entities = self.areas.entities.entries().filter(|entry| entry.entity().is_some_and(|entity| entity.disabled));
         let mut leavers = self.areas.entities.principals_below(entities.map(|entry| entry.id).collect());
         leavers.extend(self.identity.users().filter(|user| user.disabled).map(|user| user_principal(&user.name)));

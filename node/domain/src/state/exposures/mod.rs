@@ -1,94 +1,37 @@
 //! Which secrets have an exposed value. Posture, reports and offboarding all ask here.
 
 mod fold;
+mod history;
+mod place;
+mod revocations;
+mod view;
+
+pub use place::ValuePlace;
+pub use view::{Exposed, ExposureView, Standing};
 
 use super::State;
-use crate::areas::exposures::{Exposure, ExposureCause, Fact, SignOff, ValueId, VersionId};
+use crate::areas::exposures::{ExposureCause, Fact, Revocation, ValueId, VersionId};
 use crate::event::{Cause, Event};
-use crate::ids::{EnvironmentName, SecretId};
-use crate::operation::{EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
+use crate::ids::{EnvironmentName, SecretId, Stamp};
+use crate::operation::{CREDENTIALS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
 use crate::policy::vault_settings::{ADMINISTRATORS, DIRECTORIES, is_setting};
-use crate::secret::{Secret, VersionState};
-use std::collections::{BTreeMap, BTreeSet};
-
-/// One reason why a value is exposed.
-#[derive(Clone, Copy, Debug)]
-#[allow(missing_docs)]
-pub struct Exposed<'a> {
-    pub cause: &'a ExposureCause,
-    pub exposure: &'a Exposure,
-    pub sign_off: Option<&'a SignOff>,
-}
-
-/// A secret that has a value, or has had it.
-#[derive(Clone, Copy, Debug)]
-#[allow(missing_docs)]
-pub struct ValuePlace<'a> {
-    pub environment: &'a EnvironmentName,
-    pub secret: &'a Secret,
-    pub value: ValueId,
-}
-
-impl ValuePlace<'_> {
-    /// Whether readers of the secret get this value.
-    #[must_use]
-    pub fn is_current(&self) -> bool {
-        self.secret.live().is_some_and(|live| ValueId::of(self.secret.id, live) == self.value)
-    }
-
-    /// The oldest version with the value that is not destroyed.
-    #[must_use]
-    pub fn version(&self) -> Option<VersionId> {
-        let mut held = self.secret.versions.iter().filter(|version| version.state != VersionState::Destroyed);
-        let found = held.find(|version| ValueId::of(self.secret.id, version) == self.value)?;
-        Some(VersionId { secret: self.secret.id, number: found.number })
-    }
-}
+use crate::secret::fingerprints::Fingerprint;
+use crate::secret::{Secret, Version};
+use std::collections::BTreeSet;
 
 impl State {
-    /// Why the current value of a secret is exposed, the most severe cause first.
+    /// Whether the leader has yet to find the credentials in values that an earlier release wrote.
     #[must_use]
-    pub fn exposures_of(&self, secret: &Secret) -> Vec<Exposed<'_>> {
-        let live = secret.live().filter(|_| self.areas.exposures.count() > 0);
-        live.map(|live| self.exposures_of_value(ValueId::of(secret.id, live))).unwrap_or_default()
+    pub fn has_unparsed_values(&self) -> bool {
+        self.members.level() >= CREDENTIALS_LEVEL && self.reuse.unparsed > 0
     }
 
-    /// Every secret that has or had a value which is exposed by one of the `wanted` causes.
-    pub fn exposures(&self, wanted: impl Fn(&ExposureCause) -> bool) -> Vec<(ValuePlace<'_>, Exposed<'_>)> {
-        let values = self.areas.exposures.exposed_values().filter(|(_, cause)| wanted(cause)).map(|(value, _)| *value);
-        let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
-        for value in values {
-            if seen.contains(&value) {
-                continue;
-            }
-            for place in self.places_of(value).into_iter().filter(|place| seen.insert(place.value)) {
-                let causes = self.exposures_of_value(place.value).into_iter().filter(|exposed| wanted(exposed.cause));
-                found.extend(causes.map(|exposed| (place, exposed)));
-            }
-        }
-        found
-    }
-
-    /// For each cause, how many secrets still use a value that it exposed, without a sign-off.
+    /// Why equal credentials may be missed.
     #[must_use]
-    pub fn open_exposure_counts(&self) -> BTreeMap<ExposureCause, usize> {
-        let mut counts = BTreeMap::<ExposureCause, usize>::new();
-        for (place, exposed) in self.exposures(|_| true) {
-            if (place.is_current() || self.awaits_revocation(place)) && exposed.sign_off.is_none() {
-                *counts.entry(exposed.cause.clone()).or_default() += 1;
-            }
-        }
-        counts
-    }
-
-    /// Whether a rotation is replacing this value, and has not yet recorded its revocation in the target. Until then it may work there,
-    /// even if readers get another value or the secret is deleted.
-    #[must_use]
-    pub fn awaits_revocation(&self, ValuePlace { environment, secret, value }: ValuePlace<'_>) -> bool {
-        let run = self.rotation.of(environment).runs.get(&secret.id);
-        let run = run.filter(|run| run.beginning.account.is_some() && !run.is_given_up);
-        // If the replaced version is no longer kept, it may have had this value.
-        run.is_some_and(|run| secret.version(run.beginning.from).is_none_or(|old| ValueId::of(secret.id, old) == value))
+    pub fn comparison_gap(&self) -> Option<&'static str> {
+        let why =
+            "values from before the upgrade have not all been compared, which waits for sealed environments and damaged values";
+        self.has_unparsed_values().then_some(why)
     }
 
     /// Why the recorded exposures may be incomplete.
@@ -102,40 +45,54 @@ impl State {
         } else if known.has_backlog() {
             Some("audit records from before the upgrade are still being searched")
         } else {
-            known.pending().next().map(|_| "the audit log is still being searched for what a leaver knows")
+            let searching = known.pending().next().map(|_| "the audit log is still being searched for what a leaver knows");
+            searching.or(self.comparison_gap().filter(|_| known.count() > 0))
         }
     }
 
-    /// The secrets that have or had this value, by copy or promotion too. Of the Vault API's settings, only credentials are included.
-    #[must_use]
-    pub fn places_of(&self, value: ValueId) -> Vec<ValuePlace<'_>> {
-        let places = self.areas.exposures.copies_of(value).into_iter().filter_map(|value| {
-            let (environment, secret) = self.find_secret(value.secret)?;
-            Some(ValuePlace { environment, secret, value })
-        });
-        let is_credential = |place: &ValuePlace<'_>| {
-            self.members.level() >= EVIDENCE_LEVEL
-                && [ADMINISTRATORS, DIRECTORIES].iter().any(|folder| place.secret.path.as_str().starts_with(folder))
-        };
-        places.filter(|place| is_credential(place) || !is_setting(place.environment, &place.secret.path)).collect()
-    }
-
-    /// The value of a version. For one that is no longer kept: the values that it may have had, and that were written again or copied.
+    /// The credentials in a version. For one that is no longer kept: those that it may have had.
     #[must_use]
     pub fn values_of(&self, version: VersionId) -> Vec<ValueId> {
-        self.kept_value(version).map_or_else(|| self.areas.exposures.spanning(version), |value| vec![value])
+        if let Some(kept) = self.kept_version(version) {
+            return ValueId::all_in(version.secret, kept).collect();
+        }
+        let forgotten = (self.members.level() >= CREDENTIALS_LEVEL).then(|| ValueId::forgotten(version.secret));
+        self.areas.exposures.spanning(version).into_iter().chain(forgotten).collect()
     }
 
-    /// A version by which a record can name this value. `None` if none has it any more.
-    #[must_use]
-    pub fn version_with(&self, value: ValueId) -> Option<VersionId> {
-        self.places_of(value).iter().find_map(ValuePlace::version)
+    /// A version by which a record can name this credential: if possible, one with nothing in it but what `is_known`.
+    pub fn version_naming(&self, value: ValueId, is_known: impl Fn(&ValueId) -> bool) -> Option<VersionId> {
+        let is_excluded = self.find_secret(value.secret).is_some() && self.place_of(value).is_none();
+        if self.members.level() < CREDENTIALS_LEVEL || is_excluded {
+            return self.version_with(value).filter(|_| !is_excluded);
+        }
+        let kept = self.place_of(value).into_iter().flat_map(ValuePlace::versions).map(|version| version.number);
+        let pruned = self.areas.exposures.lineage(value).into_iter().flat_map(|had| [had.first, had.last]);
+        let mut fallback = None;
+        for number in kept.chain(pruned).chain([0]) {
+            let version = VersionId { secret: value.secret, number };
+            let values = self.values_of(version);
+            if values.contains(&value) && values.iter().all(&is_known) {
+                return Some(version);
+            }
+            fallback = fallback.or(values.contains(&value).then_some(version));
+        }
+        fallback.or_else(|| self.version_with(value))
     }
 
-    /// Whether this value, or a copy of it, is recorded as exposed by this cause.
+    /// Whether this credential of this secret is recorded as exposed by this cause.
     #[must_use]
     pub fn is_exposed_by(&self, value: ValueId, cause: &ExposureCause) -> bool {
-        self.exposures_of_value(value).iter().any(|exposed| exposed.cause == cause)
+        let known = &self.areas.exposures;
+        let values = if self.members.level() < CREDENTIALS_LEVEL { known.linked_copies(value) } else { vec![value] };
+        values.into_iter().any(|value| known.causes_of(value).any(|(other, _)| other == cause))
+    }
+
+    /// The causes that have exposed a secret which no longer exists, such as one of a deleted environment.
+    #[must_use]
+    pub fn causes_of_removed_secrets(&self) -> BTreeSet<&ExposureCause> {
+        let removed = self.areas.exposures.exposed_values().filter(|(value, _)| self.find_secret(value.secret).is_none());
+        removed.map(|(_, cause)| cause).collect()
     }
 
     /// Whether recording this fact would add anything.
@@ -143,7 +100,7 @@ impl State {
     pub fn is_new_fact(&self, fact: &Fact) -> bool {
         let known = &self.areas.exposures;
         match fact {
-            Fact::Copied { to, .. } => self.kept_value(*to).is_some(),
+            Fact::Copied { to, .. } => self.kept_version(*to).is_some(),
             Fact::Leaked(version) => {
                 self.values_of(*version).iter().any(|value| !self.is_exposed_by(*value, &ExposureCause::Leak))
             }
@@ -174,32 +131,65 @@ impl State {
     #[must_use]
     pub fn prunable_exposures(&self) -> BTreeSet<SecretId> {
         let values = self.areas.exposures.values(SecretId(0), SecretId(u64::MAX));
-        values.into_iter().filter(|value| self.version_with(*value).is_none()).map(|value| value.secret).collect()
+        values.into_iter().filter(|value| self.is_prunable(*value)).map(|value| value.secret).collect()
     }
 
-    pub(crate) fn exposures_of_value(&self, value: ValueId) -> Vec<Exposed<'_>> {
-        let (known, mut newest) = (&self.areas.exposures, BTreeMap::<&ExposureCause, &Exposure>::new());
-        for (cause, exposure) in known.copies_of(value).into_iter().flat_map(|copy| known.causes_of(copy)) {
-            if newest.get(cause).is_none_or(|other| other.record < exposure.record) {
-                newest.insert(cause, exposure);
-            }
-        }
-        let all = newest.into_iter().map(|(cause, exposure)| {
-            let sign_off = known.sign_off(value, cause).filter(|sign_off| sign_off.record > exposure.record);
-            Exposed { cause, exposure, sign_off }
-        });
-        all.collect()
-    }
-
-    /// When a secret first had this value, among the versions that it keeps.
+    /// When a secret first had this credential, among the versions that it keeps.
     #[must_use]
-    pub fn first_written(&self, value: ValueId) -> Option<crate::ids::Stamp> {
-        let mut versions = self.find_secret(value.secret)?.1.versions.iter();
-        versions.find(|version| ValueId::of(value.secret, version) == value).map(|version| version.created)
+    pub fn first_written(&self, value: ValueId) -> Option<Stamp> {
+        Some(self.place_of(value)?.versions().next()?.created)
     }
 
-    fn kept_value(&self, VersionId { secret, number }: VersionId) -> Option<ValueId> {
-        Some(ValueId::of(secret, self.find_secret(secret)?.1.version(number)?))
+    /// The secrets whose newest version contains this credential, oldest first.
+    pub(crate) fn secrets_with_credential(&self, credential: Fingerprint) -> impl Iterator<Item = (&EnvironmentName, &Secret)> {
+        self.reuse.candidates(credential).filter_map(move |(id, environment)| {
+            let secret = self.environments.get(environment)?.secret_by_id(id)?;
+            secret.indexed()?.credentials().contains(&credential).then_some((environment, &**secret))
+        })
+    }
+
+    fn secrets_that_had(&self, credential: Fingerprint) -> impl Iterator<Item = SecretId> {
+        self.secrets_with_credential(credential)
+            .map(|(_, secret)| secret.id)
+            .chain(self.areas.exposures.remembered_in(credential))
+    }
+
+    /// Of the Vault API's settings, only credentials can be exposed.
+    fn place_of(&self, value: ValueId) -> Option<ValuePlace<'_>> {
+        let (environment, secret) = self.find_secret(value.secret)?;
+        let is_credential = self.members.level() >= EVIDENCE_LEVEL
+            && [ADMINISTRATORS, DIRECTORIES].iter().any(|folder| secret.path.as_str().starts_with(folder));
+        (is_credential || !is_setting(environment, &secret.path)).then_some(ValuePlace { environment, secret, value })
+    }
+
+    /// The secrets that have or had this credential. One may appear more than once.
+    fn places_of(&self, value: ValueId) -> impl Iterator<Item = ValuePlace<'_>> {
+        let is_compared = self.members.level() >= CREDENTIALS_LEVEL;
+        let own = if is_compared { vec![value] } else { self.areas.exposures.linked_copies(value) };
+        let equal = self.secrets_that_had(value.fingerprint).take_while(move |_| is_compared);
+        let equal = equal.filter(move |secret| *secret != value.secret).map(move |secret| ValueId { secret, ..value });
+        own.into_iter().chain(equal).filter_map(|value| self.place_of(value))
+    }
+
+    fn version_with(&self, value: ValueId) -> Option<VersionId> {
+        self.places_of(value).find_map(|place| place.version())
+    }
+
+    fn first_version_with(&self, place: ValuePlace<'_>) -> Option<u64> {
+        let pruned = self.areas.exposures.lineage(place.value).map(|had| had.first);
+        place.versions().map(|version| version.number).take(1).chain(pruned).min()
+    }
+
+    /// Whether no version has the credential any more, and no exposure of it is open.
+    fn is_prunable(&self, value: ValueId) -> bool {
+        let known = &self.areas.exposures;
+        let is_unrevoked = |place: ValuePlace<'_>| known.revocation(place.value).is_some_and(|row| *row != Revocation::Confirmed);
+        self.version_with(value).is_none()
+            && (known.exposures_of_credential(value).is_empty() || !self.places_of(value).any(is_unrevoked))
+    }
+
+    fn kept_version(&self, VersionId { secret, number }: VersionId) -> Option<&Version> {
+        self.find_secret(secret)?.1.version(number)
     }
 
     fn find_secret(&self, id: SecretId) -> Option<(&EnvironmentName, &Secret)> {

@@ -417,7 +417,7 @@ fn seen_secret(place: &str, secret: &node_domain::secret::Secret) -> Secret {
         },
         created: version.created.0,
         by: version.created_by.to_string(),
-        expires: version.expires.map(|end| end.0),
+        expires: version.expires.get().map(|end| end.0),
         digest: version.seal.digest,
         record: version.index.0,
     };

@@ -10,8 +10,10 @@ use node_domain::areas::scan::ScanCommand;
 use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaUpkeep};
 use node_domain::command::Upkeep;
 use node_domain::identity::IdentityCommand;
-use node_domain::ids::{IdentityName, Revision, SecretId, Stamp};
+use node_domain::ids::{ConnectionName, IdentityName, Revision, SecretId, Stamp};
 use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::secret::OptionalStamp;
+use node_domain::secret::fingerprints::{Fingerprints, Generated, Origin, ValueKind};
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
@@ -74,9 +76,8 @@ fn first_version(world: &World, at: &str) -> VersionId {
 
 /// The paths of the open exposures.
 fn open(world: &World) -> String {
-    let all = world.state.exposures(|_| true);
-    let open = all.iter().filter(|(place, exposed)| place.is_current() && exposed.sign_off.is_none());
-    open.map(|(place, _)| place.secret.path.as_str()).collect::<Vec<_>>().join(" ")
+    let all = node_domain::state::ExposureView::unrestricted(&world.state).list(|_| true);
+    all.iter().filter(|exposed| exposed.is_open()).map(|exposed| exposed.place.secret.path.as_str()).collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -201,6 +202,28 @@ fn a_rollback_after_the_clean_up_of_a_grant_is_exposed_again() {
     assert_eq!(open(&world.and(done(rollback("a", 1)))), "a");
 }
 
+fn all_fingerprints() -> Vec<Fingerprints> {
+    let kinds =
+        [(ValueKind::Credential, Generated::No), (ValueKind::Text, Generated::Here), (ValueKind::Setting, Generated::Elsewhere)];
+    let all = kinds.into_iter().flat_map(|(kind, generated)| {
+        let origin = Origin { source: (SecretId(7), 2), created: vec![Stamp(4)], in_use_since: Stamp(5), generated };
+        [None, Some(origin)].map(|origin| Fingerprints::Whole(kind, [3; 16]).with_origin(origin))
+    });
+    all.collect()
+}
+
+#[test]
+fn versions_of_earlier_releases_keep_their_bytes() {
+    for (whole, expires) in [(None, None), (Some([3; 16]), Some(Stamp(u64::MAX)))] {
+        let (bytes, new) = (
+            codec::encode(Kind::Row, &(whole, expires)),
+            (whole.map_or(Fingerprints::None, Fingerprints::Unparsed), expires.into()),
+        );
+        assert_eq!(codec::decode::<(Fingerprints, OptionalStamp)>(Kind::Row, &bytes).unwrap(), new);
+        assert_eq!(codec::encode(Kind::Row, &new), bytes);
+    }
+}
+
 #[test]
 fn events_and_rows_keep_their_bytes() {
     use exposures::{Departure, Exposure, ExposuresRow as R, Fact as F, Holder, Lineage, Progress, SignOff, ValueId};
@@ -218,6 +241,8 @@ fn events_and_rows_keep_their_bytes() {
         E::Advanced { through: record, is_unread: true },
         E::Pruned { secrets: vec![secret] },
         E::Noted { facts: vec![F::TokenCreated { creator: ana(), name: principal("ben") }], archived: None },
+        E::Opened { cause: C::Emergency, versions: Vec::new() },
+        E::Parsed { secrets: vec![(secret, (1..).zip(all_fingerprints()).collect())] },
     ];
     let rows = [
         R::Exposed((value, C::Leak), Exposure { access: Access::Read, since: at, record }),
@@ -230,6 +255,10 @@ fn events_and_rows_keep_their_bytes() {
         R::Unread(record),
         R::Progress(Progress { through: record, upgraded: Revision(8), since: at }),
         R::TokenName(exposures::TokenName { creator: Holder::Named(ana()), name: Some(principal("ben")) }),
+        R::Revocation(ValueId::forgotten(SecretId(1)), exposures::Revocation::Confirmed),
+        R::Revocation(ValueId::forgotten(SecretId(2)), exposures::Revocation::Key("k".into())),
+        R::Revocation(ValueId::forgotten(SecretId(3)), exposures::Revocation::Password(ConnectionName::parse("db").unwrap(), 6)),
+        R::Revocation(value, exposures::Revocation::Unidentified),
     ];
     let mut loaded = exposures::Exposures::default();
     rows.iter().for_each(|row| loaded.take(row.clone()));

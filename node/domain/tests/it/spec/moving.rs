@@ -50,7 +50,7 @@ fn only_what_can_be_read_is_copied() {
 #[test]
 fn a_value_that_is_valid_no_more_is_not_copied() {
     let world = given([done(put_about("a", valid_for_ms(60_000)))]);
-    let end = world.secret("a").versions[0].expires.unwrap();
+    let end = world.secret("a").versions[0].expires.get().unwrap();
     world
         .and(later_ms(60_000))
         .when("root", copy("a", "b"))

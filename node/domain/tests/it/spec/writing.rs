@@ -144,14 +144,14 @@ fn a_validity_of_its_own_counts_more_than_the_type_and_zero_is_for_ever() {
 #[test]
 fn a_changed_validity_counts_for_new_versions_only() {
     let world = given([added("a", 1), done(set_metadata("a", valid_for_ms(1_000)))]);
-    assert_eq!(world.secret("a").versions[0].expires, None);
+    assert_eq!(world.secret("a").versions[0].expires.get(), None);
     world.when("root", put("a")).then_writes(2).that_expires_in(Some(1_000));
 }
 
 #[test]
 fn a_version_is_read_until_the_stamp_at_which_it_ends() {
     let world = given([done(put_about("a", valid_for_ms(60_000)))]);
-    let end = world.secret("a").versions[0].expires.unwrap();
+    let end = world.secret("a").versions[0].expires.get().unwrap();
     let mut world = world.and(later_ms(30_000)).when("root", read("a")).then_reads(["new value"]).world;
     // The clock moves by a millisecond before each request; place the request exactly one microsecond before the end.
     world.now.0 = end.0 - 1_001;
@@ -173,7 +173,7 @@ fn a_type_says_when_a_rotation_is_due_and_never_makes_a_value_unreadable() {
         let world = given([done(put_about("a", of_type(kind)))]);
         let secret = world.secret("a");
         let version = &secret.versions[0];
-        assert_eq!((secret.end_of(version), secret.due_of(version)), (None, version.expires));
+        assert_eq!((secret.end_of(version), secret.due_of(version)), (None, version.expires.get()));
         let world = world.and(later_ms(366 * DAY_MS)).when("root", read("a")).then_reads(["new value"]).world;
         world.when("root", copy("a", "b")).then_writes(1).when("root", read("b")).then_reads(["new value"]);
     }

@@ -125,7 +125,7 @@ impl Preparer<'_> {
         let kind = new_kind.unwrap_or_else(|| kind_of(self.view, environment, path));
         let holding = Holding { environment, path, kind, structured: pending.seal.structured };
         let checked = self.services.held(self.view, &holding, self.decrypt(pending)?.expose());
-        let sealed = Sealed { seal: pending.seal.clone(), payload: None, reuse: None, checked };
+        let sealed = Sealed { seal: pending.seal.clone(), payload: None, reuse: Default::default(), checked };
         Ok(Prepared { sealed: Some(sealed), ..Prepared::default() })
     }
 

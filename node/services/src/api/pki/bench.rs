@@ -89,7 +89,7 @@ impl Bench {
     pub(super) fn kept(&self, key: &Key, name: &str) -> Result<CaKey, Rejection> {
         let mut sealed = self.door.sealing.seal(&self.home, key.der(), false).map_err(sealing)?;
         // It is no value: nobody looks for it in other environments.
-        sealed.reuse = None;
+        sealed.reuse = Default::default();
         Ok(CaKey { id: key.id(), name: name.to_owned(), kind: key.kind().map_err(Rejection::Invalid)?, sealed })
     }
 }

@@ -18,7 +18,6 @@ use node_domain::policy::Capability;
 use node_domain::policy::vault_settings::{is_mount, is_signed, pass_on};
 use node_domain::sealed::Payload;
 use node_domain::secret::{About, AboutChange, Secret, Version};
-use node_domain::state::EnvironmentAbout;
 use node_domain::{Command, Rejection, State, limits};
 use proto::v1;
 use std::collections::HashMap;
@@ -149,9 +148,8 @@ pub(crate) fn changes(
 
 fn change(old: &Secret, version: &Version, now: Option<&Secret>, may_read: bool) -> Option<Change> {
     let live = now.and_then(|now| now.readable(None).ok());
-    let same_value = |live: &Version| {
-        live.seal.value_id == version.seal.value_id || (may_read && live.reuse.is_some() && live.reuse == version.reuse)
-    };
+    let same_value =
+        |live: &Version| live.seal.value_id == version.seal.value_id || (may_read && live.reuse.is_same_value(&version.reuse));
     let kind = match live {
         None => ChangeKind::ComesBack,
         Some(live) if same_value(live) => return None,
@@ -193,7 +191,7 @@ pub(crate) async fn bring_back(
     changes: Vec<Change>,
     wrote: mpsc::Sender<u64>,
 ) -> Result<u64, Refused> {
-    let about_then = folded.standing.state.environment(&wish.environment)?.about.clone();
+    let then = folded.standing.state.clone();
     let wanted: HashMap<ValueKey, Change> = changes
         .iter()
         .filter(|change| wish.acts_on(change))
@@ -218,7 +216,7 @@ pub(crate) async fn bring_back(
     });
     while let Some((key, payload)) = values.recv().await {
         let Some(change) = wanted.get(&key) else { continue };
-        match item(door, caller, wish, &about_then, change, &payload) {
+        match item(door, caller, wish, &then, change, &payload) {
             Ok(item) => batch.add(item, &wrote).await?,
             Err(rejection) => return Err(batch.refused(change, rejection).await),
         }
@@ -252,7 +250,7 @@ fn item(
     door: &ServiceContext,
     caller: &Caller,
     wish: &InPlace,
-    about_then: &EnvironmentAbout,
+    then: &State,
     change: &Change,
     payload: &Payload,
 ) -> Result<TransactItem, Rejection> {
@@ -266,12 +264,15 @@ fn item(
         let asking = caller.asking(&view, caller.token(&view)?);
         view.state.authorize(&asking, Capability::Read, Some(&wish.environment), change.path.clone())?;
     }
-    let opened = door.sealing.open_once(about_then, Purpose::Rewrite.clearance(&version.seal), payload);
+    let home = then.environment(&wish.environment)?;
+    let opened = door.sealing.open_once(&home.about, Purpose::Rewrite.clearance(&version.seal), payload);
     let opened = opened.map_err(|error| Rejection::NodeFault(format!("{}: {error}", change.path)))?;
     let about_now = view.state.environment(&wish.environment)?.about.clone();
     let holding =
         Holding { environment: &wish.environment, path: &change.path, kind: about.kind, structured: version.seal.structured };
-    let sealed = door.seal_checked(&view, &about_now, &holding, opened.expose())?;
+    let mut sealed = door.seal_checked(&view, &about_now, &holding, opened.expose())?;
+    let origin = then.origin_from((&wish.environment, home.secret(&change.path)?, version), &sealed.reuse);
+    sealed.reuse = sealed.reuse.with_origin(Some(origin));
     let expect = Some(if change.kind == ChangeKind::ComesBack { Expectation::Absent } else { Expectation::Version(change.now) });
     let said = said_again(&wish.environment, &change.path, &version.created_by, about);
     let put = TransactChange::Put { sealed: Box::new(sealed), about: Box::new(said) };

@@ -12,7 +12,7 @@ use node_domain::areas::exposures::{Access, BATCH_SIZE, ExposureCause, Exposures
 use node_domain::decide::Trigger;
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretId, SecretPath, Stamp};
 use node_domain::operation::Operation;
-use node_domain::state::ValuePlace;
+use node_domain::state::{Exposed, ExposureView, ValuePlace};
 use node_domain::{Command, State, limits};
 use proto::v1;
 use std::collections::BTreeSet;
@@ -28,16 +28,22 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
     let asked = services.submit(&caller, message, Ok(command)).await?;
     let (state, since) = (&asked.view.state, Stamp(message.from_ms.saturating_mul(1000)));
     let logins = people::logins(services, &caller, state, &message.seen_by, Reach::Archive).await?;
-    let mut seen = BTreeSet::new();
+    let asking = caller.asking(&asked.view, caller.token_of_answer(&asked.view)?);
+    let (exposures, mut seen) = (ExposureView::of(state, &asking), BTreeSet::new());
     for login in &logins {
         let known = known_values::of(services, login, since).await?;
         if message.offboarding {
-            seen.extend(still_open(state, login, &known));
+            seen.extend(still_open(state, &exposures, login, &known));
         } else {
             let reads = journal_index::count_since(services, since, |start| journal_index::seen_by(services, login, start)).await;
             let reads = reads.map_err(|why| Refused::unavailable(why.to_string()))?;
             seen.extend(reads.into_iter().map(|read| (read.environment, read.secret, read.version)));
-            seen.extend(still_current(state, &known));
+            seen.extend(still_current(&exposures, &known));
+            // An offboarding recommends this command to skip the grace period.
+            let open = exposures
+                .list(|cause| message.emergency && message.from_ms == 0 && *cause == ExposureCause::Leaver(login.clone()));
+            let open = open.into_iter().filter(Exposed::is_open).map(|exposed| exposed.place);
+            seen.extend(open.filter(|at| state.may_replace(Trigger::Schedule, at.environment, at.secret)).map(selected));
         }
         // The rotation matters more than the list.
         if let Err(why) = report(services, &caller, message, login, &known).await {
@@ -67,17 +73,21 @@ pub(super) fn paths(reads: &Reads, environment: &EnvironmentName, message: &v1::
 }
 
 /// The secrets that use a value which the leaver knows, and which nobody has signed off.
-fn still_open(state: &State, leaver: &PrincipalName, known: &KnownValues) -> Vec<Selected> {
+fn still_open(state: &State, exposures: &ExposureView<'_>, leaver: &PrincipalName, known: &KnownValues) -> Vec<Selected> {
     let cause = ExposureCause::Leaver(leaver.clone());
-    let recorded = state.exposures(|other| other.principal() == Some(leaver));
-    let open = recorded.into_iter().filter(|(_, exposed)| exposed.sign_off.is_none()).map(|(place, _)| place);
-    let new = known.keys().filter(|value| !state.is_exposed_by(**value, &cause)).flat_map(|value| state.places_of(*value));
-    open.chain(new).filter(ValuePlace::is_current).map(selected).collect()
+    let recorded = exposures.list(|other| other.principal() == Some(leaver));
+    let open = recorded.into_iter().filter(Exposed::is_open).map(|exposed| exposed.place);
+    let new = known.keys().filter(|value| !state.is_exposed_by(**value, &cause)).flat_map(|value| exposures.uses_of(*value));
+    let is_idle = |place: &ValuePlace<'_>| !state.rotation().of(place.environment).runs.contains_key(&place.secret.id);
+    open.chain(new)
+        .filter(|place| place.is_current() || (is_idle(place) && state.is_revoked_by_rotation(*place)))
+        .map(selected)
+        .collect()
 }
 
 /// The secrets that were read and have not changed since. Their records may be archived.
-fn still_current(state: &State, known: &KnownValues) -> Vec<Selected> {
-    let places = known.keys().flat_map(|value| state.places_of(*value));
+fn still_current(exposures: &ExposureView<'_>, known: &KnownValues) -> Vec<Selected> {
+    let places = known.keys().flat_map(|value| exposures.uses_of(*value));
     places.filter(|place| place.is_current() && known.get(&place.value) == Some(&Access::Read)).map(selected).collect()
 }
 

@@ -128,7 +128,8 @@ pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: 
         user: account.map(|account| account.user.clone()).unwrap_or_default(),
         asked_by: asked.map(|asked| asked.by.to_string()).unwrap_or_default(),
         reason: asked.map(|asked| asked.reason.clone()).unwrap_or_default(),
-        is_emergency: asked.is_some_and(|asked| asked.is_emergency),
+        is_emergency: asked.is_some_and(|asked| asked.is_emergency) || rotation.is_urgent(secret.id),
+        old_value_revoked: view.state.is_predecessor_revoked(secret),
         ..Default::default()
     };
     if let Some(run) = run {

@@ -93,12 +93,21 @@ impl Report {
         } else if self.is_closed() {
             out.note("no listed item or secret is open, but the list has gaps");
         }
+        if let count @ 1.. = self.not_seen_revoked() {
+            out.note(&format!(
+                "replaced or deleted values that Holdfast did not see revoked: {count}. Revoke them where they were issued"
+            ));
+        }
         out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {word}` shows these"));
         Ok(())
     }
 
     fn is_complete(&self) -> bool {
         self.is_closed() && self.checklist.list.coverage.iter().all(|covered| covered.gaps.is_empty())
+    }
+
+    fn not_seen_revoked(&self) -> usize {
+        self.checklist.list.exposures.iter().filter(|entry| exposure::is_not_seen_revoked(entry)).count()
     }
 
     fn is_closed(&self) -> bool {
@@ -162,6 +171,7 @@ impl Report {
             "reads_coverage": coverage::document(self.reads.coverage.as_ref()),
             "exposures": self.checklist.list.exposures.iter().map(exposure::document).collect::<Vec<_>>(),
             "complete": self.is_complete(),
+            "not_seen_revoked": self.not_seen_revoked(),
             "reads_error": self.reads.error,
             "other_readers": self.other_readers,
         });

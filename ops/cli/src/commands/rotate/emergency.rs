@@ -14,8 +14,9 @@ use crate::{
 pub(super) async fn approve(session: &Session, id: u64) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::EmergencyRequest { environment: environment.clone(), id, reason: String::new() };
-    let answer = session.client().await?.rotations().approve(request).await;
-    now::tell(session, &environment, &answer.doing(|| format!("approve the emergency rotation {id}"))?)
+    let client = session.client().await?;
+    let answer = client.rotations().approve(request).await;
+    now::follow(session, &client, &environment, &answer.doing(|| format!("approve the emergency rotation {id}"))?).await
 }
 
 pub(super) async fn reject(session: &Session, id: u64, reason: String) -> Result<(), Failure> {

@@ -1,12 +1,15 @@
 //! `holdfast rotate now`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{Args, builder::NonEmptyStringValueParser};
 use proto_client::{Client, v1};
 use serde_json::json;
 
-use super::emergency;
+use super::{
+    emergency,
+    revocation::{self, Outcome},
+};
 use crate::{
     commands::{confirm, located, pipeline::secrets_read, route, secrets},
     exit::{Doing, Exit, Failure},
@@ -66,7 +69,7 @@ impl Now {
         }
         let client = session.client().await?;
         let request = self.request(session, &client).await?;
-        let environment = request.environment.clone();
+        let (environment, is_emergency) = (request.environment.clone(), request.emergency);
         if request.emergency {
             let question = format!(
                 "Old values in {environment} are revoked immediately: clients that use them will fail until they read the new \
@@ -81,7 +84,12 @@ impl Now {
                 .note(&format!("this covers {environment} only; `holdfast audit seen {reader}` shows what else it has read"));
         }
         let answer = client.rotations().now(request).await.doing(|| format!("rotate secrets of {environment}"));
-        tell(session, &environment, &answer.map_err(advise)?)
+        let answer = answer.map_err(advise)?;
+        if is_emergency {
+            follow(session, &client, &environment, &answer).await
+        } else {
+            tell(session, &environment, &answer, &[])
+        }
     }
 
     async fn request(self, session: &Session, client: &Client) -> Result<v1::RotateNowRequest, Failure> {
@@ -135,14 +143,33 @@ impl Now {
     }
 }
 
+/// Also says whether an emergency has revoked the old credentials.
+pub(super) async fn follow(
+    session: &Session,
+    client: &Client,
+    environment: &str,
+    answer: &v1::RotateNowResponse,
+) -> Result<(), Failure> {
+    let outcomes = revocation::wait(client, environment, &answer.paths).await;
+    let told = tell(session, environment, answer, &outcomes);
+    revocation::report(session, &outcomes);
+    told
+}
+
 /// Says which secrets change now, which do not, and which wait for others.
-pub(super) fn tell(session: &Session, environment: &str, answer: &v1::RotateNowResponse) -> Result<(), Failure> {
+fn tell(
+    session: &Session,
+    environment: &str,
+    answer: &v1::RotateNowResponse,
+    outcomes: &[(&str, Outcome)],
+) -> Result<(), Failure> {
     let refused = |refused: &v1::RotationRefusal| json!({ "path": refused.path, "why": refused.why });
     let body = json!({
         "environment": environment,
         "paths": answer.paths,
         "refused": answer.refused.iter().map(refused).collect::<Vec<_>>(),
         "emergency": answer.emergency.as_ref().map(emergency::document),
+        "old_values": outcomes.iter().map(|(path, outcome)| (*path, outcome.word())).collect::<BTreeMap<_, _>>(),
         "warnings": answer.warnings,
         "index": answer.index,
     });

@@ -159,6 +159,7 @@ fn document(rotation: &v1::Rotation) -> Value {
         "failures": rotation.failures,
         "last_failure": rotation.last_failure,
         "next_try": time::utc(rotation.next_try_at_ms),
+        "old_value_revoked": rotation.old_value_revoked,
         "old_version": rotation.old_version,
         "grace_ends": time::utc(rotation.grace_ends_at_ms),
         "waits_for": rotation.waits_for,

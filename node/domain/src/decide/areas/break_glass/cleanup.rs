@@ -6,7 +6,7 @@ use super::{alerts, one_line, stepped};
 use crate::areas::break_glass::{
     BreakGlassUpkeep, Closure, Ending, Exposure, ExposureKey, ExposureState, Incident, RequestKind, Step,
 };
-use crate::areas::exposures::ExposureCause;
+use crate::areas::exposures::{ExposureCause, VersionId};
 use crate::decide::{Answer, Context, Decided, Desk, FOUNDER, Trigger};
 use crate::event::Event;
 use crate::guard::Severity;
@@ -15,7 +15,7 @@ use crate::limits;
 use crate::rejection::Rejection;
 use crate::rotation::RotationEvent;
 use crate::secret::{Secret, Version, VersionState};
-use crate::state::State;
+use crate::state::{ExposureView, State};
 
 impl State {
     /// The requests for which the leader has a step to take at `now`.
@@ -135,17 +135,18 @@ fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exp
     if state.is_still_forwarded(incident, key, secret) {
         return Some((ExposureState::NeedsReplacement, None));
     }
-    if !is_known_to_requester(incident, key, exposure, newest) {
+    if !is_known_to_requester(state, incident, key, exposure, newest) {
         // The old value still logs in until the rotation's grace period is over.
         let is_in_grace = run.is_some_and(|run| {
             let from = secret.version(run.beginning.from);
-            run.is_finished() && from.is_none_or(|from| is_known_to_requester(incident, key, exposure, from))
+            run.is_finished() && from.is_none_or(|from| is_known_to_requester(state, incident, key, exposure, from))
         });
         let done = if newest.created_by.as_str() == FOUNDER { ExposureState::Rotated } else { ExposureState::Replaced };
         return Some((if is_in_grace { ExposureState::Rotating } else { done }, None));
     }
     let cause = ExposureCause::BreakGlass(incident.id());
-    if state.exposures_of(secret).iter().any(|exposed| *exposed.cause == cause && exposed.sign_off.is_some()) {
+    let exposures = ExposureView::unrestricted(state).of_secret(environment, secret);
+    if exposures.iter().any(|exposed| *exposed.cause == cause && exposed.sign_off.is_some()) {
         return Some((ExposureState::SignedOff, None));
     }
     let is_replacing = run.is_some_and(|run| !run.is_finished() && !run.is_given_up && run.beginning.from == secret.newest);
@@ -161,9 +162,12 @@ fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exp
     can_start.then(|| (ExposureState::Rotating, Some(rotation(incident, key, secret))))
 }
 
-/// Whether a version has the exposed value, or one that the requester wrote during the grant.
-fn is_known_to_requester(incident: &Incident, key: &ExposureKey, exposure: &Exposure, version: &Version) -> bool {
-    let is_same = version.number == key.version || (version.reuse.is_some() && version.reuse == exposure.fingerprint);
+/// Whether a version has an exposed credential, or one that the requester wrote during the grant.
+fn is_known_to_requester(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exposure, version: &Version) -> bool {
+    let read = state.values_of(VersionId { secret: key.secret, number: key.version });
+    let is_same = version.number == key.version
+        || version.reuse.whole().is_some_and(|whole| Some(whole) == exposure.fingerprint)
+        || read.iter().any(|value| version.credentials().contains(&value.fingerprint));
     let is_during_grant = incident.closure.as_ref().is_some_and(|closure| version.created <= closure.at);
     let is_theirs = version.created_by == incident.request.requester && version.number > key.version && is_during_grant;
     is_same || is_theirs

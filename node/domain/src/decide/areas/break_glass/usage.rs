@@ -78,7 +78,7 @@ fn is_reported(event: &Event, sweeps_tokens: bool) -> bool {
 fn exposed(state: &State, event: &Event) -> Vec<(ExposureKey, SecretPath, Option<[u8; 16]>)> {
     let key = |environment: &EnvironmentName, secret, version| ExposureKey { environment: environment.clone(), secret, version };
     let stored = |environment: &EnvironmentName, path: &SecretPath, secret: SecretId, version: u64| {
-        let fingerprint = state.held_version(environment, secret, version).and_then(|version| version.reuse);
+        let fingerprint = state.held_version(environment, secret, version).and_then(|version| version.reuse.whole());
         (key(environment, secret, version), path.clone(), fingerprint)
     };
     match event {
@@ -91,7 +91,7 @@ fn exposed(state: &State, event: &Event) -> Vec<(ExposureKey, SecretPath, Option
             cause: Cause::Copy { .. } | Cause::Promotion(_),
             ..
         } => {
-            let copy = (key(environment, *secret, *version), path.clone(), sealed.reuse);
+            let copy = (key(environment, *secret, *version), path.clone(), sealed.reuse.whole());
             // The source of a copy has a record of its own.
             let source = promoted_from(state, event).map(|(from, path, secret, version)| stored(from, path, secret, version));
             std::iter::once(copy).chain(source).collect()

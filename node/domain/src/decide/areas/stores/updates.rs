@@ -143,9 +143,9 @@ impl Batch<'_> {
             (secret.map_or_else(About::default, |secret| About::clone(&secret.about)), store_principal(&self.store.name));
         // Our own value wins again: rules have seen it before, and it lasts no longer for it.
         let restored = secret.and_then(Secret::live).filter(|live| live.seal.value_id == winner.seal.value_id);
-        let expires = restored.map_or_else(|| about.expiry(self.now), |live| live.expires);
+        let expires = restored.map_or_else(|| about.expiry(self.now), |live| live.expires.get());
         if restored.is_none() {
-            let (checked, reuse) = (winner.checked.as_deref(), winner.reuse);
+            let (checked, reuse) = (winner.checked.as_deref(), winner.reuse.whole());
             let incoming =
                 Incoming { environment: self.name, path, kind: about.kind, checked, reuse, created: self.now, expires };
             self.alerts.extend(self.state.check_value_rules(principal.as_str(), &incoming)?);

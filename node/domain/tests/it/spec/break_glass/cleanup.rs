@@ -48,7 +48,7 @@ fn a_rotation_waits_for_a_sealed_environment() {
 fn other_secrets_stay_listed_until_someone_stores_another_value() {
     let value = |fingerprint: u8| {
         put_sealed("db/password", move |world| node_domain::sealed::Sealed {
-            reuse: Some([fingerprint; 16]),
+            reuse: node_domain::sealed::Fingerprints::Unparsed([fingerprint; 16]),
             ..world.seal("value")
         })
     };

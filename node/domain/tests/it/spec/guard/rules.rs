@@ -39,7 +39,7 @@ pub(super) fn checked(world: &World, sealed: Sealed, kind: SecretType, broken: O
 
 fn put_checked(place: &'static str, at: &'static str, value: u8, broken: Option<&'static str>) -> Request {
     Box::new(move |world| {
-        let sealed = Sealed { reuse: Some([value; 16]), ..world.seal("value") };
+        let sealed = Sealed { reuse: node_domain::sealed::Fingerprints::Unparsed([value; 16]), ..world.seal("value") };
         let sealed = checked(world, sealed, SecretType::Generic, broken);
         let about = node_domain::secret::AboutChange::default();
         Command::Put { environment: environment(place), path: path(at), sealed, expect: None, about, patch: false }

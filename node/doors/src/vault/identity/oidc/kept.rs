@@ -208,7 +208,7 @@ mod tests {
 
     fn version(number: u32, hour: u64) -> (u32, Arc<KeyVersion>) {
         let seal = SealRef { key_version: 1, value_id: [0; 16], digest: [0; 32], size_bytes: 0, structured: false };
-        let sealed = Sealed { seal, payload: None, reuse: None, checked: None };
+        let sealed = Sealed { seal, payload: None, reuse: Default::default(), checked: None };
         (number, Arc::new(KeyVersion { number, created: Stamp(hour * 3_600_000_000), public: Bytes::new(), sealed }))
     }
 

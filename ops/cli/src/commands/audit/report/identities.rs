@@ -53,7 +53,14 @@ pub(super) fn is_listed(entry: &v1::AccessEntry) -> bool {
 pub(super) fn check(name: &str, examined: usize, mut failures: Vec<String>, gaps: &[String]) -> v1::ControlCheck {
     let failed = failures.len() as u64;
     failures.truncate(FAILURES_MAX);
-    v1::ControlCheck { name: name.to_owned(), examined: examined as u64, failed, failures, not_covered: gaps.join(" ") }
+    v1::ControlCheck {
+        name: name.to_owned(),
+        examined: examined as u64,
+        failed,
+        failures,
+        not_covered: gaps.join(" "),
+        caveat: String::new(),
+    }
 }
 
 fn class(entry: &v1::AccessEntry) -> Class {

@@ -154,7 +154,10 @@ impl Sources<'_> {
         actors.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         let actors = actors.into_iter().take(ACTORS_MAX).map(|(actor, count)| json!({ "actor": actor, "count": count }));
         let assessment = self.assess(question);
-        let (exceptions, note) = (assessment.exceptions(), [&assessment.findings[..], &assessment.gaps[..]].concat().join(" "));
+        let (exceptions, note) = (
+            assessment.exceptions(),
+            [&assessment.findings[..], &assessment.gaps[..], &assessment.caveats[..]].concat().join(" "),
+        );
         json!({
             "text": question.text,
             "filter": { "operations": question.operations, "outcomes": question.outcomes },

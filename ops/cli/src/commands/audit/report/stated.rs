@@ -69,7 +69,11 @@ pub(super) async fn fetch(
 }
 
 pub(super) fn check_document(check: &v1::ControlCheck) -> Value {
-    json!({ "examined": check.examined, "failed": check.failed, "failures": check.failures, "not_covered": check.not_covered })
+    let mut document = json!({ "examined": check.examined, "failed": check.failed, "failures": check.failures, "not_covered": check.not_covered });
+    if !check.caveat.is_empty() {
+        document["caveat"] = check.caveat.as_str().into();
+    }
+    document
 }
 
 /// Those of `names` whose principals the report shows.

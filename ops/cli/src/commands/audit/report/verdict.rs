@@ -27,6 +27,8 @@ pub(super) struct Assessment {
     pub(super) findings: Vec<String>,
     /// Why a pass cannot be claimed.
     pub(super) gaps: Vec<String>,
+    /// What a pass does not prove.
+    pub(super) caveats: Vec<String>,
 }
 
 impl Assessment {
@@ -60,6 +62,7 @@ impl Assessment {
             return;
         };
         self.others += u64::from(failed);
+        self.caveats.extend(check["caveat"].as_str().map(str::to_owned));
         self.findings.extend(check["failures"].as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned));
         self.gaps.extend(check["not_covered"].as_str().filter(|why| !why.is_empty()).map(str::to_owned));
     }

@@ -1,0 +1,65 @@
+//! The leader finds the credentials in the values that an earlier release wrote. Each value is decrypted once.
+
+use super::task::submit;
+use crate::feature::FeatureContext;
+use node_domain::areas::exposures::{ExposuresUpkeep, ParsedSecret};
+use node_domain::decide::Purpose;
+use node_domain::secret::{Secret, Version};
+use node_domain::state::EnvironmentAbout;
+use node_services::api::audit::offloaded;
+use node_services::request::{Reply, ServiceContext};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const PERIOD: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// A record ends with the secret that takes it past this size.
+const RECORD_BYTES: usize = 32 << 10;
+
+pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext) {
+    loop {
+        let started = Instant::now();
+        if replica.leads()
+            && services.view().state.has_unparsed_values()
+            && let Err(why) = parse_all(&services).await
+        {
+            tracing::debug!(%why, "the fingerprints of earlier values were not recorded; it will be retried");
+        }
+        // A sealed environment or a damaged value makes every pass walk all secrets.
+        sleep((started.elapsed() * 20).clamp(PERIOD, PAUSE_MAX)).await;
+    }
+}
+
+async fn parse_all(services: &Arc<ServiceContext>) -> Reply<()> {
+    let view = services.view();
+    let mut rest = offloaded(move || {
+        let all = view.state.open_environments().flat_map(|home| home.secrets.values().map(move |secret| (&home.about, secret)));
+        Ok(Vec::from_iter(all.filter(|(_, secret)| secret.is_unparsed()).map(|(home, secret)| (home.clone(), secret.clone()))))
+    })
+    .await?;
+    while !rest.is_empty() {
+        let context = services.clone();
+        let (secrets, later) = offloaded(move || Ok((next_batch(&context, &mut rest), rest))).await?;
+        rest = later;
+        if !secrets.is_empty() {
+            submit(services, ExposuresUpkeep::Parse { secrets }).await?;
+        }
+    }
+    Ok(())
+}
+
+fn next_batch(services: &ServiceContext, rest: &mut Vec<(Arc<EnvironmentAbout>, Arc<Secret>)>) -> Vec<ParsedSecret> {
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    while let Some((home, secret)) = rest.pop_if(|_| bytes < RECORD_BYTES) {
+        let parse = |version: &Version| {
+            let payload = services.values.find_uncached(&home.name, (secret.id, version.number)).ok()??;
+            let opened = services.sealing.open(&home, Purpose::Comparison.clearance(&version.seal), &payload).ok()?;
+            Some((version.number, services.sealing.value_fingerprints(opened.expose(), version.seal.structured)))
+        };
+        let versions: Vec<_> = secret.versions.iter().filter(|version| version.is_unparsed()).filter_map(parse).collect();
+        bytes += versions.iter().map(|(_, fingerprints)| 32 + fingerprints.size_hint()).sum::<usize>();
+        batch.extend((!versions.is_empty()).then_some((secret.id, versions)));
+    }
+    batch
+}

@@ -1,0 +1,164 @@
+//! Finds the credentials in a value, so that they are recognized after another field has changed, or inside another secret.
+//!
+//! It reads fields, JSON, connection strings, lines of `NAME=value` or `name: value`, and PEM. Fingerprints are stored: a change of
+//! these rules must still find what they found before.
+
+mod shape;
+
+use crate::connection_string::{ConnectionString, Part};
+use node_domain::secret::field_names::{NameKind, classify, is_user_or_address};
+use node_domain::secret::fingerprints::{Details, Fingerprint, Fingerprints, ValueKind};
+use prost::Message as _;
+use proto::v1;
+use serde_json::Value;
+use std::sync::Arc;
+use zeroize::Zeroizing;
+
+/// Of a value with more credentials, the most likely ones are followed.
+const CREDENTIALS_MAX: usize = 255;
+/// A text may hold JSON whose strings hold documents again.
+const NESTED_DOCUMENTS: usize = 3;
+
+/// The most certain first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Password,
+    Named,
+    Random,
+    /// It counts only if the value has nothing better.
+    Possible,
+}
+
+struct Search<'a> {
+    hash: &'a dyn Fn(&[u8]) -> Fingerprint,
+    found: Vec<(Rank, Fingerprint)>,
+    account: u64,
+}
+
+/// The fingerprints of a value, by a keyed `hash`.
+pub fn fingerprints(plaintext: &[u8], is_structured: bool, hash: &dyn Fn(&[u8]) -> Fingerprint) -> Fingerprints {
+    let (whole, mut search) = (hash(plaintext), Search { hash, found: Vec::new(), account: 0 });
+    if is_structured {
+        for (name, json) in v1::Fields::decode(plaintext).unwrap_or_default().json {
+            search.json(&name, serde_json::from_str(&Zeroizing::new(json)).unwrap_or_default(), NESTED_DOCUMENTS);
+        }
+        return search.finish(whole);
+    }
+    let Ok(text) = std::str::from_utf8(plaintext).map(str::trim) else {
+        return Fingerprints::Whole(ValueKind::Credential, whole);
+    };
+    if search.document(text, NESTED_DOCUMENTS) {
+        return search.finish(whole);
+    }
+    let kind = shape::kind_of(text);
+    if text.len() == plaintext.len() {
+        return Fingerprints::Whole(kind, whole);
+    }
+    let credentials = [hash(text.as_bytes())].into();
+    Fingerprints::Detailed(Arc::new(Details { kind, whole, credentials, primary: 1, account: 0, origin: None }))
+}
+
+impl Search<'_> {
+    fn json(&mut self, name: &str, value: Value, depth: usize) {
+        match value {
+            Value::String(text) => self.field(name, Zeroizing::new(text).trim(), depth),
+            Value::Number(number) => self.field(name, &Zeroizing::new(number.to_string()), 0),
+            // Each item would otherwise cost as much as the name is long.
+            Value::Array(items) => items.into_iter().for_each(|item| self.json(ending(name), item, depth)),
+            Value::Object(members) => members.into_iter().for_each(|(name, member)| self.json(&name, member, depth)),
+            Value::Null | Value::Bool(_) => {}
+        }
+    }
+
+    fn field(&mut self, name: &str, text: &str, depth: usize) {
+        let named = classify(name);
+        if ["", "true", "false"].contains(&text) || (named != NameKind::Password && self.document(text, depth)) {
+            return;
+        }
+        let is_account = is_user_or_address(name) && matches!(named, NameKind::Setting | NameKind::Unknown);
+        let rank = match (named, shape::kind_of(text)) {
+            (NameKind::Password, _) => Some(Rank::Password),
+            (NameKind::Credential, _) => Some(Rank::Named),
+            (NameKind::Setting, _) | (_, ValueKind::Setting) => None,
+            // A URL may contain the id of a tenant.
+            (_, ValueKind::Credential) if !is_account && shape::after_scheme(text).is_none() => Some(Rank::Random),
+            _ => Some(Rank::Possible),
+        };
+        if let Some(rank) = rank {
+            self.add(rank, text);
+        }
+        if is_account {
+            self.add_to_account(text);
+        }
+    }
+
+    /// Adds the credentials inside a text, and returns whether it has any.
+    fn document(&mut self, text: &str, depth: usize) -> bool {
+        let Some(depth) = depth.checked_sub(1) else { return false };
+        let before = self.found.len();
+        if let Some(Ok(value)) = text.starts_with(['{', '[']).then(|| serde_json::from_str(text)) {
+            self.json("", value, depth);
+        } else if text.contains('\n') {
+            self.lines(text, depth);
+        } else if let Some(parsed) = ConnectionString::parse(text) {
+            let passwords: Vec<_> = parsed.values(Part::Password).filter(|password| !password.is_empty()).collect();
+            passwords.iter().for_each(|password| self.add(Rank::Named, password));
+            if let Some(Ok(rest)) = passwords.first().map(|password| parsed.replace(&[(Part::Password, password, "")])) {
+                self.add_to_account(&rest);
+            }
+        }
+        let has_any = self.found[before..].iter().any(|(rank, _)| *rank < Rank::Possible);
+        if !has_any {
+            self.found.truncate(before);
+        }
+        has_any
+    }
+
+    fn lines(&mut self, text: &str, depth: usize) {
+        let mut lines = text.lines().map(str::trim);
+        while let Some(line) = lines.next() {
+            if line.contains("-----BEGIN ") && !line.contains("-----END ") {
+                let body: Vec<&str> = lines.by_ref().take_while(|line| !line.contains("-----END ")).collect();
+                if line.contains("PRIVATE KEY") {
+                    self.add(Rank::Named, &Zeroizing::new(body.concat()));
+                }
+            } else if let Some((name, value)) = line.split_once(['=', ':']) {
+                let value = if value.starts_with("//") { line } else { value.split(" #").next().unwrap_or(value) };
+                self.field(name.trim(), value.trim().trim_matches(['"', '\'']), depth);
+            }
+        }
+    }
+
+    fn add(&mut self, rank: Rank, text: &str) {
+        self.found.push((rank, (self.hash)(text.as_bytes())));
+    }
+
+    fn add_to_account(&mut self, text: &str) {
+        self.account = self.account.wrapping_add(u128::from_le_bytes((self.hash)(text.as_bytes())) as u64);
+    }
+
+    fn finish(mut self, whole: Fingerprint) -> Fingerprints {
+        self.found.sort_unstable_by_key(|(rank, fingerprint)| (*fingerprint, *rank));
+        self.found.dedup_by_key(|(_, fingerprint)| *fingerprint);
+        self.found.sort_unstable();
+        let Some(&(best, _)) = self.found.first() else { return Fingerprints::Whole(ValueKind::Setting, whole) };
+        self.found.retain(|(rank, _)| *rank == best || *rank < Rank::Possible);
+        self.found.truncate(CREDENTIALS_MAX);
+        Fingerprints::Detailed(Arc::new(Details {
+            kind: if best == Rank::Possible { ValueKind::Text } else { ValueKind::Credential },
+            whole,
+            credentials: self.found.iter().map(|(_, fingerprint)| *fingerprint).collect(),
+            primary: self.found.iter().filter(|(rank, _)| *rank == best).count() as u8,
+            account: self.account,
+            origin: None,
+        }))
+    }
+}
+
+/// Enough of a name to classify it.
+fn ending(name: &str) -> &str {
+    name.char_indices().nth_back(31).map_or(name, |(at, _)| &name[at..])
+}
+
+#[cfg(test)]
+mod tests;

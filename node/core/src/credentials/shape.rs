@@ -1,0 +1,60 @@
+//! What a text looks like when no name says what it is.
+
+use node_domain::secret::fingerprints::ValueKind;
+use std::net::IpAddr;
+
+/// Shorter texts, such as `true` or `5432`, are equal by coincidence.
+const TEXT_BYTES_MIN: usize = 6;
+const RANDOM_BYTES_MIN: usize = 8;
+/// Words in names such as `eu-west-1` or `orders_2024` are shorter than this.
+const RANDOM_WORD_BYTES_MIN: usize = 12;
+const TOKEN_BYTES_MIN: usize = 16;
+
+pub(super) fn kind_of(text: &str) -> ValueKind {
+    if let Some(rest) = after_scheme(text) {
+        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+        let mut parts = path.split(['/', '?', '&', '=', '#']).chain(authority.split_once('@').map(|(user, _)| user));
+        let has_token = parts.any(|part| part.len() >= TOKEN_BYTES_MIN && is_random(part)) || rest.contains(';');
+        return if has_token { ValueKind::Credential } else { ValueKind::Setting };
+    }
+    let is_public = ["-----BEGIN CERTIFICATE", "-----BEGIN PUBLIC", "ssh-rsa ", "ssh-ed25519 ", "arn:"];
+    let is_date = text.contains(['-', ':', '.']) && text.bytes().all(|byte| b"0123456789-:.+TZ ".contains(&byte));
+    if text.len() < TEXT_BYTES_MIN
+        || is_date
+        || is_public.iter().any(|start| text.starts_with(start))
+        || text.split(',').all(is_address)
+    {
+        ValueKind::Setting
+    } else if is_random(text) {
+        ValueKind::Credential
+    } else {
+        ValueKind::Text
+    }
+}
+
+/// The rest of a URL.
+pub(super) fn after_scheme(text: &str) -> Option<&str> {
+    let (scheme, rest) = text.split_once("://").filter(|_| !text.contains(char::is_whitespace))?;
+    scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-:".contains(&byte)).then_some(rest)
+}
+
+/// A host with or without a port, or an email address.
+fn is_address(text: &str) -> bool {
+    let with_port = text.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
+    let host = with_port.map_or(text, |(host, _)| host);
+    let has_domain = host.rsplit_once('.').is_some_and(|(_, top)| {
+        (2..RANDOM_WORD_BYTES_MIN).contains(&top.len()) && top.bytes().all(|byte| byte.is_ascii_lowercase())
+    });
+    let is_name = host.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b".-_@".contains(&byte));
+    (is_name && (has_domain || with_port.is_some() || host == "localhost")) || text.parse::<IpAddr>().is_ok()
+}
+
+fn is_random(text: &str) -> bool {
+    let has = |class: fn(&u8) -> bool| text.as_bytes().iter().any(class);
+    let is_word = |word: &str| {
+        word.len() < RANDOM_WORD_BYTES_MIN && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+    };
+    let is_name = text.contains(['-', '_', '/', '.']) && text.split(['-', '_', '/', '.', ':']).all(is_word);
+    let is_mixed = (has(u8::is_ascii_digit) && has(u8::is_ascii_alphabetic)) || text.len() >= RANDOM_WORD_BYTES_MIN * 2;
+    text.len() >= RANDOM_BYTES_MIN && is_mixed && !is_name && !has(u8::is_ascii_whitespace)
+}

@@ -1,0 +1,123 @@
+//! A new version inherits the age and the generator of its value.
+//!
+//! Both are visible without `read`. So a value that a client sends is compared only with those that the caller may read: otherwise its
+//! due date would confirm a guess.
+
+use super::{Desk, FOUNDER};
+use crate::event::Cause;
+use crate::ids::{EnvironmentName, SecretPath, Stamp};
+use crate::policy::{Asking, Capability};
+use crate::secret::fingerprints::{Fingerprints, Generated, Origin, ValueKind};
+use crate::secret::{Secret, SecretType, Version};
+use crate::state::State;
+
+/// Of the other secrets with the same credential, only this many of the oldest are considered.
+const COMPARED_SECRETS: usize = 8;
+
+type Source<'a> = (&'a EnvironmentName, &'a Secret, &'a Version);
+
+impl Desk<'_> {
+    /// The origin of a value that is about to be written over `existing`.
+    pub(super) fn origin(
+        &self,
+        (environment, existing): (&EnvironmentName, Option<&Secret>),
+        new: &Fingerprints,
+        cause: &Cause,
+    ) -> Option<Origin> {
+        new.kind()?;
+        let now = self.context.stamp;
+        let own = existing.and_then(|secret| {
+            let version = secret.versions.iter().rfind(|old| continues(secret, old, new))?;
+            self.may_compare(environment, secret).then_some((environment, secret, version))
+        });
+        let of = |source| self.state.origin_from(source, new);
+        let mut origin = match cause {
+            Cause::Rollback { to } => of((environment, existing?, existing?.version(*to)?)),
+            Cause::Copy { from, version } => of(self.source_at(environment, from, *version)?),
+            Cause::Promotion(from) => of(self.source_at(&from.environment, &from.path, from.version)?),
+            // A restore from a snapshot states it.
+            Cause::Transaction if new.origin().is_some() => new.origin()?.clone(),
+            _ => of(own.or_else(|| self.source_elsewhere(new))?),
+        };
+        for (created, credential) in origin.created.iter_mut().zip(new.primary()) {
+            *created = own.and_then(|(.., old)| old.credential_created(credential)).unwrap_or(now).min(*created);
+        }
+        let rotation = self.state.rotation.of(environment);
+        // Someone who has cancelled a rotation gets a new interval.
+        let continued = own.filter(|(_, secret, old)| old.number == secret.newest && !rotation.kept.contains_key(&secret.id));
+        origin.in_use_since = continued.map_or(now, |(.., old)| old.in_use_since()).max(*origin.created.iter().min()?);
+        origin.generated = match existing {
+            Some(secret) if rotation.in_target.contains_key(&secret.id) || rotation.target_of(secret).is_some() => Generated::No,
+            Some(secret) if secret.id == origin.source.0 => origin.generated,
+            _ if origin.generated == Generated::No => Generated::No,
+            _ => Generated::Elsewhere,
+        };
+        Some(origin)
+    }
+
+    fn source_at(&self, environment: &EnvironmentName, path: &SecretPath, number: u64) -> Option<Source<'_>> {
+        let home = self.state.environments.get(environment)?;
+        let secret = home.secrets.get(path)?;
+        Some((&home.about.name, secret, secret.version(number)?))
+    }
+
+    fn source_elsewhere(&self, new: &Fingerprints) -> Option<Source<'_>> {
+        let credential = new.primary().first().filter(|_| new.kind() == Some(ValueKind::Credential))?;
+        self.state.secrets_with_credential(*credential).take(COMPARED_SECRETS).find_map(|(environment, secret)| {
+            let version = secret.versions.last().filter(|old| continues(secret, old, new))?;
+            self.may_compare(environment, secret).then_some((environment, secret, version))
+        })
+    }
+
+    fn may_compare(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
+        self.state.may_compare(&self.asking(), environment, secret.path.as_str())
+    }
+}
+
+impl State {
+    /// What `new` inherits from a version in this state. Credentials that it does not have get the last possible time.
+    #[must_use]
+    pub fn origin_from(&self, source: Source<'_>, new: &Fingerprints) -> Origin {
+        let (_, secret, version) = source;
+        let unparsed = version.reuse.kind().is_none().then_some(version.created);
+        let created: Vec<_> = new.primary().iter().map(|one| version.credential_created(one).or(unparsed)).collect();
+        Origin {
+            source: (secret.id, version.number),
+            generated: if created.contains(&None) { Generated::No } else { self.generated(source) },
+            created: created.into_iter().map(|stamp| stamp.unwrap_or(Stamp(u64::MAX))).collect(),
+            in_use_since: version.in_use_since(),
+        }
+    }
+
+    /// Whether a caller may learn that a value equals this secret's.
+    pub(crate) fn may_compare(&self, asking: &Asking<'_>, environment: &EnvironmentName, path: &str) -> bool {
+        self.authorize(asking, Capability::Read, Some(environment), path).is_ok()
+            && self.is_unsealed_for(asking, environment, path)
+    }
+
+    fn generated(&self, (environment, secret, version): Source<'_>) -> Generated {
+        let rotation = self.rotation.of(environment);
+        if rotation.in_target.contains_key(&secret.id) || rotation.target_of(secret).is_some() {
+            return Generated::No;
+        }
+        let is_rotated = |version: &Version| version.created_by.as_str() == FOUNDER;
+        // The stored generator names its latest version, and has moved there by rotations and by inheritance.
+        let latest = rotation.generated.get(&secret.id).and_then(|(number, _)| secret.version(*number));
+        let mut ancestors = std::iter::successors(latest, |later| match later.reuse.origin() {
+            Some(origin) => {
+                secret.version(origin.source.1).filter(|old| origin.source.0 == secret.id && old.number < later.number)
+            }
+            None => secret.version(later.number - 1).filter(|_| is_rotated(later)),
+        });
+        match version.inherited_generator() {
+            Generated::No if is_rotated(version) || ancestors.any(|old| old.number == version.number) => Generated::Here,
+            inherited => inherited,
+        }
+    }
+}
+
+/// A certificate that is renewed for the same key is a new value.
+fn continues(secret: &Secret, old: &Version, new: &Fingerprints) -> bool {
+    old.reuse.is_same_value(new)
+        || (secret.about.kind != SecretType::Tls && new.primary().iter().any(|credential| old.credentials().contains(credential)))
+}
