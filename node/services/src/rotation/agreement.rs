@@ -1,106 +1,160 @@
-//! Notices when an outside system does not know the passwords any more that readers get. It has come back from a backup then, or somebody else
-//! sets passwords there.
+//! Raises an alert when a rotation target rejects the password or key that readers get.
+//!
+//! A leader tests a value once if no rotation has verified it, or if the cluster was restored since. It also samples the newest password
+//! of each target, because the target itself may have been restored.
 
 use super::Rotator;
-use super::outside::{reach, read_for};
-use node_adapters::Login;
+use super::stored_value::{StoredValue, TESTED_MAX};
 use node_core::concern::Concern;
 use node_core::engine::View;
 use node_core::fault;
-use node_domain::State;
 use node_domain::decide::FOUNDER;
 use node_domain::guard::{AlertKind, Severity};
-use node_domain::ids::{ConnectionName, EnvironmentName, SecretId, Stamp};
-use node_domain::rotation::Strategy;
+use node_domain::ids::{ConnectionName, EnvironmentName, SecretId};
+use node_domain::rotation::Home;
+use node_domain::secret::Secret;
+use node_domain::{State, limits};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often one password of each outside system is tried.
-const LOOK: Duration = Duration::from_secs(5 * 60);
-/// The same where tests have no time.
-const LOOK_OF_TESTS: Duration = Duration::from_secs(5);
-/// Secrets of one system that are tried at most, those first that changed last.
-const TRIED_MAX: usize = 100;
-/// What to do then.
+/// The time between two rounds. A value has to fail in two, because a new one may not have reached all of the target's servers.
+const PERIOD: Duration = Duration::from_secs(20);
+const PERIOD_OF_TESTS: Duration = Duration::from_millis(500);
+/// Rounds between two samples, and at most between two retries: five minutes.
+const SAMPLE_ROUNDS: u64 = 15;
+/// The same for a webhook, where each test is an audit record: a day.
+const WEBHOOK_SAMPLE_ROUNDS: u64 = 4_320;
 const MANUAL: &str = "databases.md#a-database-that-comes-back-from-a-backup";
 /// Secrets that an alert names.
 const NAMED_MAX: usize = 10;
 
-/// An outside system: its environment, and the name of its connection there.
-type System = (EnvironmentName, ConnectionName);
-/// A secret, and the version that readers get.
-type Value = (SecretId, u64);
+/// What this leader knows of each version of a secret.
+type Statuses = BTreeMap<(SecretId, u64), Status>;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Status {
+    Untested,
+    Unanswered { round: u64, delay_rounds: u64 },
+    Accepted,
+    Rejected,
+    Reported,
+}
 
 impl Rotator {
-    /// Looks for as long as this node leads. It never ends by itself.
+    /// Runs for as long as this node leads.
     pub(super) async fn compare(&self) {
-        let period = if fault::is_set("rotation: nothing arrives late") { LOOK_OF_TESTS } else { LOOK };
-        // Values that did not log in at the last look, and those that people were told of.
-        let (mut doubted, mut told) = (BTreeSet::<Value>::new(), BTreeSet::<Value>::new());
-        loop {
+        let period = if fault::is_set("rotation: nothing arrives late") { PERIOD_OF_TESTS } else { PERIOD };
+        let mut statuses = Statuses::new();
+        for round in 1..u64::MAX {
             tokio::time::sleep(period).await;
             let view = self.engine.view();
-            let looked_at = view.clone();
-            let changed = raft::offload(move || changed(&looked_at.state)).await.unwrap_or_default();
-            let mut lost = BTreeSet::new();
-            for (system, values) in changed {
-                let of_system = self.lost(&view, &system, &values, &told).await;
-                // What fails once may have been about to change.
-                let twice: Vec<Value> = of_system.iter().copied().filter(|value| doubted.contains(value)).collect();
-                if !twice.is_empty() && self.tell(&view, &system, &twice).await {
-                    told.extend(twice);
+            let scanned = view.clone();
+            let Ok(targets) = raft::offload(move || by_target(&scanned.state)).await else { continue };
+            statuses = carry_over(&view.state, targets.values().flatten(), &statuses);
+            for ((environment, _), values) in &targets {
+                let rejected = self.test_target(&view, environment, values, round, &mut statuses).await;
+                for group in alert_groups(rejected) {
+                    if self.report_rejected(&view.state, environment, &group).await {
+                        statuses.extend(group.into_iter().map(|value| (version_of(value), Status::Reported)));
+                    }
                 }
-                lost.extend(of_system);
             }
-            doubted = lost;
         }
     }
 
-    /// Values that do not log in. After the first one that does, the system knows all that are older.
-    async fn lost(&self, view: &Arc<View>, system: &System, values: &[Value], told: &BTreeSet<Value>) -> Vec<Value> {
-        let mut lost = Vec::new();
+    /// Tests the values of one target that are due. Returns those that have failed twice.
+    async fn test_target<'a>(
+        &self,
+        view: &Arc<View>,
+        environment: &EnvironmentName,
+        values: &'a [StoredValue],
+        round: u64,
+        statuses: &mut Statuses,
+    ) -> Vec<&'a StoredValue> {
+        let Some(kind) = values.first().map(|value| value.connection.kind) else { return Vec::new() };
+        let interval = if kind.is_webhook() { WEBHOOK_SAMPLE_ROUNDS } else { SAMPLE_ROUNDS };
+        let mut is_sampling = !kind.issues_keys() && round.is_multiple_of(interval);
+        let (mut rejected, mut tested) = (Vec::new(), 0);
         for value in values {
-            if told.contains(value) {
+            let status = statuses.entry(version_of(value)).or_insert(Status::Untested);
+            let (is_due, next_delay) = match *status {
+                Status::Untested | Status::Rejected => (true, 1),
+                Status::Unanswered { round: last, delay_rounds } => (round >= last + delay_rounds, delay_rounds * 2),
+                Status::Accepted => (is_sampling, interval),
+                Status::Reported => continue,
+            };
+            if !is_due || tested == TESTED_MAX {
                 continue;
             }
-            if self.logs_in(view, system, *value).await != Some(false) {
-                break;
+            tested += 1;
+            match value.is_accepted(&self.engine, view, environment, &self.outgoing, &self.clock).await {
+                Ok(true) => {
+                    *status = Status::Accepted;
+                    // A target that has the password of one rotation also has those of all earlier ones.
+                    is_sampling &= !value.is_verified;
+                }
+                Ok(false) if *status == Status::Rejected => rejected.push(value),
+                Ok(false) => *status = Status::Rejected,
+                Err(_) => {
+                    *status = Status::Unanswered { round, delay_rounds: next_delay.min(interval) };
+                    break;
+                }
             }
-            lost.push(*value);
         }
-        lost
+        rejected
     }
 
-    /// Whether a value logs in. `None` where nobody can say.
-    async fn logs_in(&self, view: &Arc<View>, (environment, connection): &System, value: Value) -> Option<bool> {
-        let (home, rotation) = (view.state.environment(environment).ok()?, view.state.rotation().of(environment));
-        let secret = home.secret_by_id(value.0)?;
-        let schedule = rotation.schedule(secret)?;
-        let connection = &**rotation.connections.get(connection)?;
-        let current = read_for(connection, &self.engine, &home.about, secret.id, secret.version(value.1)?).await.ok()?;
-        let named = schedule.outside.as_ref().map(|outside| outside.user.clone());
-        let named = named.filter(|user| !user.is_empty() && schedule.strategy != Strategy::TwoUsers);
-        let user = named.or_else(|| current.user()).unwrap_or_else(|| secret.path.to_string());
-        let login = Login { user, password: current.password()? };
-        let outside = reach(&self.engine, view, (environment, connection), &self.outgoing, &self.clock).await.ok()?;
-        outside.test(&login).await.ok()
-    }
-
-    async fn tell(&self, view: &View, (environment, connection): &System, lost: &[Value]) -> bool {
-        let Ok(home) = view.state.environment(environment) else { return false };
-        let paths: Vec<String> =
-            lost.iter().filter_map(|(secret, _)| home.secret_by_id(*secret)).map(|secret| secret.path.to_string()).collect();
-        let concern = Concern {
-            kind: AlertKind::Rotation,
-            severity: Severity::Critical,
-            subject: format!("{environment}:{connection}"),
-            text: text(environment, connection, &paths),
-            manual: MANUAL,
+    /// Raises the alert for one of [`alert_groups`], unless an earlier leader has. Returns whether it is recorded.
+    async fn report_rejected(&self, state: &State, environment: &EnvironmentName, group: &[&StoredValue]) -> bool {
+        let Some(newest) = group.first() else { return true };
+        let (path, connection) = (&newest.secret.path, &newest.connection.name);
+        let (subject, text) = if is_rotated_password(newest) {
+            let paths: Vec<String> = group.iter().map(|value| value.secret.path.to_string()).collect();
+            (format!("{environment}:{connection}"), text(environment, connection, &paths))
+        } else {
+            let what = if newest.connection.kind.issues_keys() { "key" } else { "password" };
+            let text = format!(
+                "{connection} rejects the {what} that readers of {path} in {environment} get: it may be mistyped, or a restore may have \
+                 brought back a revoked one. `holdfast rotate now {path} -e {environment}` replaces it"
+            );
+            (format!("{environment}:{path} {what} rejected"), text)
         };
-        concern.raise(&self.engine, "rotation").await
+        let (subject, named) = (limits::cut(subject, limits::ALERT_SUBJECT_BYTES_MAX), format!(" {path} "));
+        let is_raised = state
+            .guard()
+            .outbox
+            .alerts()
+            .any(|alert| alert.subject == subject && alert.last >= newest.created && alert.text.contains(&named));
+        let concern = Concern { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text, manual: MANUAL };
+        is_raised || concern.raise(&self.engine, "rotation").await
     }
+}
+
+fn version_of(value: &StoredValue) -> (SecretId, u64) {
+    (value.secret.id, value.secret.newest)
+}
+
+/// The statuses of the current values. What a rotation verified before the cluster was restored may have been revoked since.
+fn carry_over<'a>(state: &State, values: impl Iterator<Item = &'a StoredValue>, before: &Statuses) -> Statuses {
+    let restored = state.guard().outbox.alerts().rfind(|alert| alert.kind == AlertKind::Recovery).map(|alert| alert.last);
+    let status = |value: &StoredValue| match before.get(&version_of(value)) {
+        Some(status) => *status,
+        None if value.is_verified && restored.is_none_or(|restored| restored < value.created) => Status::Accepted,
+        None => Status::Untested,
+    };
+    values.map(|value| (version_of(value), status(value))).collect()
+}
+
+/// Passwords that rotations have set fail for a common cause, so they share an alert. Every other value has its own.
+fn alert_groups(rejected: Vec<&StoredValue>) -> Vec<Vec<&StoredValue>> {
+    let (shared, single): (Vec<_>, Vec<_>) = rejected.into_iter().partition(|value| is_rotated_password(value));
+    single.into_iter().map(|value| vec![value]).chain([shared]).collect()
+}
+
+fn is_rotated_password(value: &StoredValue) -> bool {
+    value.is_verified && !value.connection.kind.issues_keys()
 }
 
 fn text(environment: &EnvironmentName, connection: &ConnectionName, paths: &[String]) -> String {
@@ -113,29 +167,33 @@ fn text(environment: &EnvironmentName, connection: &ConnectionName, paths: &[Str
     )
 }
 
-/// Values that Holdfast has set in each outside system, the newest first.
-fn changed(state: &State) -> BTreeMap<System, Vec<Value>> {
-    let mut found: BTreeMap<System, Vec<(Reverse<Stamp>, Value)>> = BTreeMap::new();
+/// The values that each active connection should accept, the newest first.
+fn by_target(state: &State) -> BTreeMap<(EnvironmentName, ConnectionName), Vec<StoredValue>> {
+    let mut found: BTreeMap<_, Vec<StoredValue>> = BTreeMap::new();
     for home in state.open_environments() {
         let (name, rotation) = (&home.about.name, state.rotation().of(&home.about.name));
         if rotation.connections.is_empty() {
             continue;
         }
-        for secret in home.secrets.values().filter(|secret| !rotation.runs.contains_key(&secret.id)) {
-            let newest = secret.live().filter(|newest| newest.created_by.as_str() == FOUNDER);
-            let outside = rotation.schedule(secret).and_then(|schedule| schedule.outside.as_ref());
-            let (Some(newest), Some(outside)) = (newest, outside) else { continue };
-            if rotation.connections.get(&outside.connection).is_some_and(|known| !known.is_paused && !known.kind.issues_keys()) {
-                let values = found.entry((name.clone(), outside.connection.clone())).or_default();
-                values.push((Reverse(newest.created), (secret.id, newest.number)));
+        for secret in home.secrets.values().filter(|secret| was_rotated(rotation, secret)) {
+            let Some(value) = StoredValue::of(rotation, secret) else { continue };
+            let connection = &value.connection;
+            let has_keys = rotation.ledgers.get(&secret.id).is_some_and(|ledger| ledger.account.connection == connection.name);
+            if !connection.is_paused && (has_keys || !connection.kind.issues_keys()) {
+                let target = (name.clone(), connection.name.clone());
+                found.entry(target).or_default().push(value);
             }
         }
     }
-    let newest_first = |mut values: Vec<(Reverse<Stamp>, Value)>| {
-        values.sort_unstable();
-        values.into_iter().take(TRIED_MAX).map(|(_, value)| value).collect()
-    };
-    found.into_iter().map(|(system, values)| (system, newest_first(values))).collect()
+    found.values_mut().for_each(|values| values.sort_by_key(|value| Reverse(value.created)));
+    found
+}
+
+/// Before its first rotation, a secret may contain a placeholder.
+fn was_rotated(rotation: &Home, secret: &Secret) -> bool {
+    rotation.in_target.contains_key(&secret.id)
+        || rotation.ledgers.get(&secret.id).is_some_and(|ledger| !ledger.owned.is_empty())
+        || secret.versions.iter().any(|version| version.created_by.as_str() == FOUNDER)
 }
 
 #[cfg(test)]

@@ -22,9 +22,9 @@ mod queue;
 mod readers;
 mod replicas;
 mod steps;
+pub(crate) mod stored_value;
 mod verification;
 mod whose;
-mod written_keys;
 
 use crate::outgoing::Outgoing;
 use answering::Answering;
@@ -122,7 +122,7 @@ impl Rotator {
         }
         let (mut queue, mut busy, mut under_way) = (Queue::default(), HashSet::new(), FuturesUnordered::new());
         let (mut waiting, mut next_count, mut followed_to) = (0, Instant::now(), None);
-        let mut comparing = pin!(async { tokio::join!(self.compare(), self.test_written_keys()).0 });
+        let mut comparing = pin!(self.compare());
         while role.borrow().leads() {
             let revision = Some(self.engine.view().state.revision());
             if std::mem::replace(&mut followed_to, revision) != revision {
