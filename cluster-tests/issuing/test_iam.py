@@ -64,11 +64,17 @@ class IamTest(unittest.TestCase):
         except ClientError:
             return False
 
+    def connect(self):
+        self.cluster.run("connection", "put", "iam", "--kind=aws-iam", "--address", self.url, "--no-tls", "--admin=aws/rotator")
+        self.cluster.run("rotate", "schedule", PATH, "--every=monthly", "--connection=iam", "--user=app", "--grace-max=1s")
+
+    def check(self):
+        command = ["holdfast", "connection", "check", "iam"]
+        return subprocess.run(command, env=self.cluster.variables, capture_output=True, text=True)
+
     def test_keys_rotate_within_the_limit_and_a_key_of_unproven_origin_is_named_but_never_deleted(self):
         cluster, first = self.cluster, self.first["access_key_id"]
-        connect = ["connection", "put", "iam", "--kind=aws-iam", "--address", self.url, "--no-tls", "--admin=aws/rotator"]
-        cluster.run(*connect)
-        cluster.run("rotate", "schedule", PATH, "--every=monthly", "--connection=iam", "--user=app", "--grace-max=1s")
+        self.connect()
         cluster.run("connection", "check", "iam")
 
         foreign = self.create_key(self.iam, "app")["access_key_id"]
@@ -98,3 +104,16 @@ class IamTest(unittest.TestCase):
         third, written = self.value(), cluster.written()
         self.assertEqual((self.works(second), self.works(third), self.ids()), (False, True, {third["access_key_id"]}))
         self.assertEqual([key for key in (second, third) if key["secret_access_key"] in written], [])
+
+    def test_a_check_tries_to_delete_and_says_what_it_cannot_try(self):
+        self.connect()
+        allowed = self.check()
+        self.assertEqual((allowed.returncode, self.ids()), (0, {self.first["access_key_id"]}))
+        policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ACTIONS[:2], "Resource": "*"}]}
+        self.require_authentication_after(1000)
+        self.iam.put_user_policy(UserName="rotator", PolicyName="keys", PolicyDocument=json.dumps(policy))
+        self.require_authentication_after(0)
+        denied = self.check()
+        self.assertEqual(denied.returncode, 6)
+        self.assertIn("refused DeleteAccessKey", denied.stdout)
+        self.assertIn("CreateAccessKey was not tested", allowed.stderr)

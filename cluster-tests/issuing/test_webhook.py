@@ -239,3 +239,13 @@ class KeyWebhookTest(unittest.TestCase):
             self.assertEqual(states(), ["signed-off"])
         cluster.wait_for_version(path, 2)
         self.assertEqual((self.keys(path), states()), ({self.value(path)}, []))
+
+    def test_a_check_on_any_node_names_the_values_that_the_vendor_rejects(self):
+        cluster = self.cluster
+        self.enter("keys/checked/good")
+        cluster.run("put", "keys/checked/bad", "-", stdin="not a key")
+        for node in cluster.ids:
+            variables = {**cluster.variables, "HOLDFAST_ADDR": f"https://{cluster.address(node)}"}
+            checked = subprocess.run(["holdfast", "connection", "check", "vendor"], env=variables, capture_output=True, text=True)
+            self.assertIn("rejects the value of keys/checked/bad", checked.stderr)
+            self.assertNotIn("keys/checked/good", checked.stderr)

@@ -130,7 +130,8 @@ pub(super) async fn read_for(
     let (environment, connection) = (about.name.clone(), connection.name.clone());
     let disclose = RotationUpkeep::Disclose { environment, secret, version: version.number, connection };
     let command = Command::Upkeep(Box::new(Upkeep::Rotation(Box::new(disclose))));
-    let (decided, view) = engine.submit_here("rotation", command, PATIENCE).await.map_err(|lost| lost.to_string())?;
+    // A follower gets here through `connection check`.
+    let (decided, view) = engine.submit_own("rotation", command, PATIENCE).await.map_err(|lost| lost.to_string())?;
     let readable =
         decided.answer.map_err(|rejection| rejection.to_string())?.into_readable().ok_or("the read returned no version")?;
     let home = view.state.environment(&about.name).map_err(|rejection| rejection.to_string())?;

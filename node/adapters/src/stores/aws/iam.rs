@@ -20,6 +20,8 @@ const ENDPOINTS: [(&str, &str, &str); 3] = [
     ("iam.us-gov.amazonaws.com", "us-gov-west-1", "sts.us-gov-west-1.amazonaws.com"),
     ("iam.cn-north-1.amazonaws.com.cn", "cn-north-1", "sts.cn-north-1.amazonaws.com.cn"),
 ];
+/// Deleting this key tests the permission and changes nothing. Real ids are in base 32, which has no zero.
+const NONEXISTENT_KEY: &str = "HOLDFASTCHECK0000000";
 /// What STS says of a key that is unknown, inactive or wrong.
 const UNKNOWN_KEY: [&str; 2] = ["InvalidClientTokenId", "SignatureDoesNotMatch"];
 
@@ -79,8 +81,12 @@ impl KeyIssuer for Iam {
             identified(self.identify(&self.administrator).await?)?;
             let mut missing = Vec::new();
             for user in users {
-                match self.list(user).await {
-                    Ok(_) => {}
+                let probed = match self.list(user).await {
+                    Ok(_) => self.revoke(user, NONEXISTENT_KEY).await,
+                    Err(fault) => Err(fault),
+                };
+                match probed {
+                    Ok(()) => {}
                     Err(Fault::Refused(why)) => missing.push(format!(
                         "allow iam:ListAccessKeys, iam:CreateAccessKey and iam:DeleteAccessKey on the user {user}: {why}"
                     )),

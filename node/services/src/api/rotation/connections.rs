@@ -1,6 +1,6 @@
 //! The service of connections.
 
-use super::{rotation, warnings};
+use super::{rotation, value_check, warnings};
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
 use crate::rotation::issuer::connect_issuer;
@@ -226,9 +226,13 @@ impl ConnectionsService {
         let mut warnings = findings.warnings();
         if connection.is_paused && findings.missing.is_empty() {
             warnings.extend(users_to_drop(&self.0.view().state, &environment, &connection.name));
-            let command = RotationCommand::ResumeConnection { environment, name: connection.name };
+            let command = RotationCommand::ResumeConnection { environment: environment.clone(), name: connection.name.clone() };
             index = self.0.submit(&caller.again(), &message, Ok(rotation(command))).await?.index;
         }
+        if connection.kind == SystemKind::AwsIam {
+            warnings.push("iam:CreateAccessKey was not tested, because that would create a key".to_owned());
+        }
+        warnings.extend(value_check::warnings(&self.0, &caller, &environment, &connection.name).await?);
         Ok(v1::CheckConnectionResponse { warnings, missing: findings.missing, index })
     }
 

@@ -6,6 +6,7 @@ mod emergencies;
 pub(crate) mod schedules;
 mod seen_by;
 mod statuses;
+mod value_check;
 pub(crate) mod warnings;
 
 pub use connections::ConnectionsService;

@@ -1,0 +1,70 @@
+//! The part of `connection check` that tests stored values. Its findings are warnings, because only an active connection can repair them.
+
+use crate::request::{Caller, Reply, ServiceContext};
+use crate::rotation::stored_value::{StoredValue, TESTED_MAX};
+use node_core::engine::View;
+use node_domain::ids::{ConnectionName, EnvironmentName};
+use node_domain::policy::Capability;
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+
+/// The time for all tests together, so that the caller gets an answer.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Names the values that the connection's target rejects, and says which were not tested.
+pub(super) async fn warnings(
+    services: &ServiceContext,
+    caller: &Caller,
+    environment: &EnvironmentName,
+    name: &ConnectionName,
+) -> Reply<Vec<String>> {
+    let view = services.engine.view();
+    let (scanned, target) = (view.clone(), (environment.clone(), name.clone()));
+    let Ok(mut values) = raft::offload(move || values_of(&scanned, &target.0, &target.1)).await else {
+        return Ok(vec!["the stored values were not tested".to_owned()]);
+    };
+    let (count, mut warnings) = (values.len(), Vec::new());
+    retain_readable(caller, &view, environment, &mut values)?;
+    if values.len() < count {
+        warnings.push("secrets that you may not read were not tested".to_owned());
+    }
+    let (deadline, mut untested) = (Instant::now() + TIMEOUT, values.len());
+    for value in values.iter().take(TESTED_MAX) {
+        let test = value.is_accepted(&services.engine, &view, environment, &services.outgoing, &services.authn.clock);
+        let Ok(answer) = timeout_at(deadline, test).await else { break };
+        untested -= 1;
+        let path = &value.secret.path;
+        match answer {
+            Ok(true) => {}
+            Ok(false) => {
+                warnings.push(format!("{name} rejects the value of {path}: run `holdfast rotate now {path} -e {environment}`"))
+            }
+            Err(why) => warnings.push(format!("{path} could not be tested: {why}")),
+        }
+    }
+    if untested > 0 {
+        warnings
+            .push(format!("the check reached its limit, so the oldest values were not tested: {untested} of {}", values.len()));
+    }
+    Ok(warnings)
+}
+
+/// The newest first. A connection that is still paused is sent none.
+fn values_of(view: &View, environment: &EnvironmentName, name: &ConnectionName) -> Vec<StoredValue> {
+    let Ok(home) = view.state.environment(environment) else { return Vec::new() };
+    let rotation = view.state.rotation().of(environment);
+    let all = home.secrets.values().filter_map(|secret| StoredValue::of(rotation, secret));
+    let mut values: Vec<_> = all.filter(|value| value.connection.name == *name && !value.connection.is_paused).collect();
+    values.sort_by_key(|value| Reverse(value.created));
+    values
+}
+
+/// A test sends the value to an address that the caller governs, so it requires permission to read.
+fn retain_readable(caller: &Caller, view: &Arc<View>, environment: &EnvironmentName, values: &mut Vec<StoredValue>) -> Reply<()> {
+    let token = caller.token_of_answer(view)?;
+    let asking = caller.asking(view, token);
+    values.retain(|value| view.state.authorize(&asking, Capability::Read, Some(environment), value.secret.path.as_str()).is_ok());
+    Ok(())
+}
