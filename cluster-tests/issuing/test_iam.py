@@ -117,3 +117,13 @@ class IamTest(unittest.TestCase):
         self.assertEqual(denied.returncode, 6)
         self.assertIn("refused DeleteAccessKey", denied.stdout)
         self.assertIn("CreateAccessKey was not tested", allowed.stderr)
+
+    def test_one_resume_is_enough_after_a_lost_key_is_deleted(self):
+        self.connect()
+        self.cluster.kill_leader_with_an_unrecorded_key(PATH)
+        self.cluster.start()
+        self.cluster.wait_for_failure(PATH, "undoing", 2)
+        (lost,) = self.ids() - {self.first["access_key_id"]}
+        self.iam.delete_access_key(UserName="app", AccessKeyId=lost)
+        self.cluster.run("rotate", "resume", PATH)
+        until("another key is requested", lambda: len(self.ids()) == 2, pause=0.2)

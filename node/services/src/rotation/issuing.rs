@@ -52,6 +52,7 @@ impl Rotator {
                 Ok(()) => return self.step(job, run, RunStep::KeyRequested { ledger }).await,
                 Err(why) => Err(Trouble::Unsent(why)),
             },
+            Action::Record(RunStep::Undone) if run.failed > run.since => return self.restart_after_undo(job, run).await,
             Action::Record(step) => return self.step(job, run, step).await,
             Action::Finish => match self.back_up_password(job, run).await {
                 Ok(()) => return self.finish(job, run, None).await,
@@ -62,6 +63,17 @@ impl Rotator {
             _ => return self.later(SOON_MS),
         };
         done.unwrap_or_else(|trouble| self.note(trouble, run, seen, term))
+    }
+
+    /// Ends an undo that had been failing. The rotation has already waited for those failures, so it skips their backoff.
+    async fn restart_after_undo(&self, job: &Job<'_>, run: &Run) -> Moved {
+        let moved = self.step(job, run, RunStep::Undone).await;
+        let Moved::On(view, _) = &moved else { return moved };
+        let waiting = view.state.rotation().of(&job.item.environment).runs.get(&run.secret).cloned();
+        match waiting {
+            Some(waiting) => self.step(job, &waiting, RunStep::Resumed).await,
+            None => moved,
+        }
     }
 
     /// The ledger of a rotation's secret. A rotation that has requested nothing yet starts a new one if the target has changed.
