@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 import unittest
+import urllib.parse
 import urllib.request
 
 from botocore.config import Config
@@ -127,3 +128,25 @@ class IamTest(unittest.TestCase):
         self.iam.delete_access_key(UserName="app", AccessKeyId=lost)
         self.cluster.run("rotate", "resume", PATH)
         until("another key is requested", lambda: len(self.ids()) == 2, pause=0.2)
+
+    def test_a_key_changes_under_its_usual_names_and_inside_a_url(self):
+        def fields(key_id, secret):
+            url = f"s3://{key_id}:{urllib.parse.quote(secret, safe='')}@bucket"
+            return {"AWS_ACCESS_KEY_ID": key_id, "AWS_SECRET_ACCESS_KEY": secret, "url": url}
+
+        self.cluster.run("put", PATH, "-", "--json", stdin=json.dumps(fields(*self.first.values())))
+        self.connect()
+        self.cluster.rotate(PATH, "--emergency", "--reason=leak")
+        self.cluster.wait_for_version(PATH, 3)
+        value, (key_id,) = self.value(), self.ids()
+        self.assertEqual((value, self.works(self.first)), (fields(key_id, value["AWS_SECRET_ACCESS_KEY"]), False))
+
+    def test_an_emergency_names_the_deactivated_key_that_it_leaves(self):
+        self.connect()
+        self.require_authentication_after(1000)
+        self.iam.update_access_key(UserName="app", AccessKeyId=self.first["access_key_id"], Status="Inactive")
+        self.require_authentication_after(0)
+        command = ["holdfast", "rotate", "now", PATH, "--yes", "--emergency", "--reason=leak"]
+        subprocess.run(command, env=self.cluster.variables, capture_output=True)
+        self.cluster.wait_for_version(PATH, 2)
+        self.assertIn(self.first["access_key_id"], self.cluster.run("alert", "list", "-o", "json"))

@@ -99,6 +99,21 @@ impl Credential {
         }
     }
 
+    /// The same with the JSON of each field rewritten.
+    ///
+    /// # Errors
+    /// When it has no fields, or a result is not JSON.
+    pub(super) fn map_json(&self, rewrite: impl Fn(&str) -> Zeroizing<String>) -> Result<Credential, String> {
+        let Credential::Fields(fields) = self else { return Err("the secret's value has no fields".to_owned()) };
+        let mut changed = Fields(v1::Fields::default());
+        for (name, json) in &fields.0.json {
+            let json = rewrite(json);
+            serde_json::from_str::<serde::de::IgnoredAny>(&json).map_err(|_| format!("the field {name} cannot be rewritten"))?;
+            changed.0.json.insert(name.clone(), json.to_string());
+        }
+        Ok(Credential::Fields(changed))
+    }
+
     /// The same with other fields.
     ///
     /// # Errors

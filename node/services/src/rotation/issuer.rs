@@ -1,5 +1,6 @@
 //! The way to a target that issues keys, and where a secret's value holds such a key.
 
+use super::access_key;
 use super::credential::{Credential, Renewed};
 use super::outside::{admin_value, tls};
 use crate::outgoing::Outgoing;
@@ -12,9 +13,6 @@ use std::sync::Arc;
 use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::Zeroizing;
 
-/// The fields of an access key, named as in the credential of a store.
-const ACCESS_KEY_ID: &str = "access_key_id";
-const SECRET_ACCESS_KEY: &str = "secret_access_key";
 /// A value with this field gets the id of a webhook's key there.
 const KEY_ID: &str = "key_id";
 
@@ -66,11 +64,8 @@ fn connect(
 
 /// The key in a value, if it has one.
 pub(super) fn key_in(kind: SystemKind, value: &Credential) -> Option<Key> {
-    let key = if kind == SystemKind::AwsIam {
-        Key { id: value.field(ACCESS_KEY_ID)?.to_string(), secret: value.field(SECRET_ACCESS_KEY)?.as_bytes().to_vec().into() }
-    } else {
-        Key { id: String::new(), secret: value.password()? }
-    };
+    let key =
+        if kind == SystemKind::AwsIam { access_key::find(value)? } else { Key { id: String::new(), secret: value.password()? } };
     (!key.secret.is_empty()).then_some(key)
 }
 
@@ -80,12 +75,7 @@ pub(super) fn key_in(kind: SystemKind, value: &Credential) -> Option<Key> {
 /// When it has no clear place for one.
 pub(super) fn with_key(kind: SystemKind, (value, is_key): (&Credential, bool), key: &Key) -> Result<Renewed, String> {
     if kind == SystemKind::AwsIam {
-        // Under other names, the old key would be neither adopted nor replaced.
-        if value.field(ACCESS_KEY_ID).is_none() || value.field(SECRET_ACCESS_KEY).is_none() {
-            return Err(format!("the secret's value needs the fields {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}"));
-        }
-        let secret = std::str::from_utf8(key.secret.expose()).map_err(|_| "the issued key is not text".to_owned())?;
-        return value.with_fields(&[(ACCESS_KEY_ID, key.id.as_str()), (SECRET_ACCESS_KEY, secret)]);
+        return access_key::replace(value, key);
     }
     // A key may be a URL or have several lines, which a password never does.
     if is_key && matches!(value, Credential::Text(text) if value.password().as_ref() == Some(text)) {

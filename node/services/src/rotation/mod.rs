@@ -3,6 +3,7 @@
 //! Where a rotation stands follows from the state alone, and what comes next is decided by [`node_domain::rotation::next`]: a new leader goes
 //! on where the last one was. A password is in memory for one call, and overwritten after it.
 
+mod access_key;
 pub(crate) mod ages;
 mod agreement;
 mod answering;
