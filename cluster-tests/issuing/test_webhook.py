@@ -249,3 +249,12 @@ class KeyWebhookTest(unittest.TestCase):
             checked = subprocess.run(["holdfast", "connection", "check", "vendor"], env=variables, capture_output=True, text=True)
             self.assertIn("rejects the value of keys/checked/bad", checked.stderr)
             self.assertNotIn("keys/checked/good", checked.stderr)
+
+    def test_an_alert_precedes_revoking_a_key_that_a_reader_still_holds(self):
+        for path, is_read in ("keys/held", True), ("keys/unread", False):
+            self.enter(path)
+            if is_read:
+                self.value(path)
+            with self.cluster.holding("rotation: revoking", path):
+                self.assertEqual(f"{path} readers behind" in self.cluster.run("alert", "list", "-o", "json"), is_read)
+            self.cluster.wait_for_version(path, 2)

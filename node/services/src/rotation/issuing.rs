@@ -3,14 +3,19 @@
 use super::credential::Credential;
 use super::issuer::{key_in, reach_issuer, with_key};
 use super::outside::{newest_value, read};
+use super::readers::waits_for;
 use super::steps::{Job, Moved, PATIENCE, SOON_MS, Trouble, next_look};
 use super::{Rotator, Term};
 use node_adapters::generate::{Alphabet, Token};
 use node_adapters::{Key, KeyIssuer};
+use node_core::concern::Concern;
 use node_core::engine::View;
 use node_core::engine::rules::Candidate;
 use node_core::fault;
 use node_domain::decide::FOUNDER;
+use node_domain::guard::{AlertKind, Severity};
+use node_domain::ids::Stamp;
+use node_domain::limits;
 use node_domain::rotation::{
     Account, Action, Connection, Facts, KeyAction, KeyFacts, KeyLedger, KeyValue, KeysSeen, ListedKey, Listing, Phase,
     RotationUpkeep, Run, RunStep, Schedule, Seen, SystemKind, Tested, next,
@@ -37,6 +42,9 @@ impl Rotator {
     /// Takes the next step.
     pub(super) async fn go_on_issuing(&self, at: Issuing<'_>, facts: &Facts, seen: &mut Seen, term: &Term) -> Moved {
         let (Issuing { job, run, .. }, now) = (at, self.log_time());
+        if run.phase == Phase::Grace && !facts.is_urgent && !facts.is_read_by_all {
+            self.warn_of_readers(job, run, now).await;
+        }
         let done = match next(run, facts, seen, now) {
             Action::Key(KeyAction::List) if run.phase == Phase::Waiting => {
                 if let Err(moved) = self.still_wanted(job, run).await {
@@ -63,6 +71,26 @@ impl Rotator {
             _ => return self.later(SOON_MS),
         };
         done.unwrap_or_else(|trouble| self.note(trouble, run, seen, term))
+    }
+
+    /// Raises one alert in the last quarter of the grace period if a reader still has only the old key.
+    async fn warn_of_readers(&self, job: &Job<'_>, run: &Run, now: Stamp) {
+        let (environment, path, grace_ms) = (&job.item.environment, &job.secret.path, run.beginning.grace_ms.1);
+        if grace_ms == 0 || now.plus_ms(grace_ms / 4) < run.grace_ends() {
+            return;
+        }
+        let subject = limits::cut(format!("{environment}:{path} readers behind"), limits::ALERT_SUBJECT_BYTES_MAX);
+        let is_raised = job.view.state.guard().outbox.alerts().any(|alert| alert.subject == subject && alert.last >= run.since);
+        if is_raised || waits_for(&self.engine, job.view, environment, run, now).await.is_none_or(|readers| readers.is_empty()) {
+            return;
+        }
+        let text = format!(
+            "the old key of {path} in {environment} is about to be revoked, but not all of its readers have the new one. Have them \
+             read it again: `holdfast rotate status {path} -e {environment}` names them until the grace period ends"
+        );
+        let manual = "alerts.md#a-secret-does-not-change";
+        let concern = Concern { kind: AlertKind::Rotation, severity: Severity::Warning, subject, text, manual };
+        concern.raise(&self.engine, "rotation").await;
     }
 
     /// Ends an undo that had been failing. The rotation has already waited for those failures, so it skips their backoff.

@@ -153,6 +153,10 @@ impl Line {
             {
                 return wish.or(Some(ASKED));
             }
+            // The alert about readers of an old key is due before even a long minimum grace period ends.
+            if !hurried && run.phase == Phase::Grace && self.rotation.issuer_of(&run.beginning).is_some() {
+                return wish.or(Some(next_look(run).min(run.since.plus_ms(READERS_MS))));
+            }
             return wish.or(Some(if hurried { URGENT } else { next_look(run) }));
         }
         if wish.is_some() {
