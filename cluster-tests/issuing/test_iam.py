@@ -140,13 +140,3 @@ class IamTest(unittest.TestCase):
         self.cluster.wait_for_version(PATH, 3)
         value, (key_id,) = self.value(), self.ids()
         self.assertEqual((value, self.works(self.first)), (fields(key_id, value["AWS_SECRET_ACCESS_KEY"]), False))
-
-    def test_an_emergency_names_the_deactivated_key_that_it_leaves(self):
-        self.connect()
-        self.require_authentication_after(1000)
-        self.iam.update_access_key(UserName="app", AccessKeyId=self.first["access_key_id"], Status="Inactive")
-        self.require_authentication_after(0)
-        command = ["holdfast", "rotate", "now", PATH, "--yes", "--emergency", "--reason=leak"]
-        subprocess.run(command, env=self.cluster.variables, capture_output=True)
-        self.cluster.wait_for_version(PATH, 2)
-        self.assertIn(self.first["access_key_id"], self.cluster.run("alert", "list", "-o", "json"))

@@ -258,3 +258,12 @@ class KeyWebhookTest(unittest.TestCase):
             with self.cluster.holding("rotation: revoking", path):
                 self.assertEqual(f"{path} readers behind" in self.cluster.run("alert", "list", "-o", "json"), is_read)
             self.cluster.wait_for_version(path, 2)
+
+    def test_an_emergency_names_the_deactivated_key_that_it_leaves(self):
+        path = "keys/deactivated"
+        key_id = self.vendor.identify(self.enter(path))
+        # It is still listed, but no longer works. moto cannot show this, because it accepts inactive keys.
+        self.vendor.keys[key_id]["value"] = "deactivated"
+        self.cluster.rotate(path, "--emergency", "--reason=leak")
+        self.cluster.wait_for_version(path, 2)
+        self.assertIn(key_id, self.alerts(path)[0]["text"])
