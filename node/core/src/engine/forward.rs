@@ -10,6 +10,7 @@ use node_domain::command::Upkeep;
 use node_domain::keys::KeysUpkeep;
 use node_domain::members::MembersUpkeep;
 use node_domain::repair::RepairUpkeep;
+use node_domain::rotation::RotationUpkeep;
 use node_domain::{Ask, Command};
 use parking_lot::Mutex;
 use proto::peer::v1::forward_client::ForwardClient;
@@ -264,6 +265,8 @@ fn speaks_for_itself(peer: u64, ask: &Ask, command: &Command) -> Result<(), Stri
             Upkeep::Members(MembersUpkeep::See { .. } | MembersUpkeep::AutoPromote { .. }) => {
                 return Err("only the leader may update the member list".into());
             }
+            // It only records a read, which `connection check` needs on any node.
+            Upkeep::Rotation(rotation) if matches!(**rotation, RotationUpkeep::Disclose { .. }) => None,
             Upkeep::Rotation(_) => return Err("only the leader may run automatic rotations".into()),
             _ => None,
         },
