@@ -2,71 +2,37 @@
 
 import json
 import subprocess
-import sys
 import unittest
 import urllib.parse
-import urllib.request
 
-from botocore.config import Config
-from botocore.exceptions import ClientError
-from botocore.session import Session
 from support import RotatingCluster
-from testkit import TIED, free_ports, until
+from testkit import until
+from vendors import ROTATOR_ACTIONS, Iam
 
 PATH = "aws/app"
-ACTIONS = ["iam:ListAccessKeys", "iam:CreateAccessKey", "iam:DeleteAccessKey"]
 
 
 class IamTest(unittest.TestCase):
     def setUp(self):
-        port = free_ports(1)[0]
-        self.url = f"http://127.0.0.1:{port}"
-        command = [*TIED, sys.executable, "-m", "moto.server", "-H", "127.0.0.1", "-p", str(port)]
-        moto = self.enterContext(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-        self.addCleanup(moto.kill)
-        self.cluster, self.session = self.enterContext(RotatingCluster(1)), Session()
-        until("moto answers", lambda: self.require_authentication_after(1000))
-        iam = self.client("iam", {"access_key_id": "AKIDTEST", "secret_access_key": "not-a-secret"})
-        for user in ("rotator", "app"):
-            iam.create_user(UserName=user)
-        policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ACTIONS, "Resource": "*"}]}
-        iam.put_user_policy(UserName="rotator", PolicyName="keys", PolicyDocument=json.dumps(policy))
-        admin, self.first = self.create_key(iam, "rotator"), self.create_key(iam, "app")
-        self.require_authentication_after(0)
-        self.iam = self.client("iam", admin)
-        self.cluster.run("put", "aws/rotator", "-", "--json", stdin=json.dumps(admin))
+        self.iam, self.cluster = self.enterContext(Iam()), self.enterContext(RotatingCluster(1))
+        self.iam.owner.create_user(UserName="app")
+        self.first = self.iam.create_key("app")
+        self.cluster.run("put", "aws/rotator", "-", "--json", stdin=json.dumps(self.iam.rotator))
         self.cluster.run("put", PATH, "-", "--json", stdin=json.dumps({**self.first, "region": "eu-west-1"}))
 
-    def require_authentication_after(self, calls):
-        request = urllib.request.Request(f"{self.url}/moto-api/reset-auth", str(calls).encode(), {"content-type": "text/plain"})
-        try:
-            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30).close()
-        except OSError:
-            return False
-        return True
-
-    def client(self, service, key):
-        credentials = {f"aws_{name}": key[name] for name in ("access_key_id", "secret_access_key")}
-        return self.session.create_client(service, "us-east-1", endpoint_url=self.url, config=Config(proxies={}), **credentials)
-
-    def create_key(self, iam, user):
-        key = iam.create_access_key(UserName=user)["AccessKey"]
-        return {"access_key_id": key["AccessKeyId"], "secret_access_key": key["SecretAccessKey"]}
-
     def ids(self):
-        return {key["AccessKeyId"] for key in self.iam.list_access_keys(UserName="app")["AccessKeyMetadata"]}
+        return self.iam.ids("app")
 
     def value(self):
         return self.cluster.get(f"secrets/{PATH}")["value"]
 
     def works(self, key):
-        try:
-            return self.client("sts", key).get_caller_identity()["Arn"].endswith("/app")
-        except ClientError:
-            return False
+        return self.iam.works("app", key)
 
     def connect(self):
-        self.cluster.run("connection", "put", "iam", "--kind=aws-iam", "--address", self.url, "--no-tls", "--admin=aws/rotator")
+        self.cluster.run(
+            "connection", "put", "iam", "--kind=aws-iam", "--address", self.iam.url, "--no-tls", "--admin=aws/rotator"
+        )
         self.cluster.run("rotate", "schedule", PATH, "--every=monthly", "--connection=iam", "--user=app", "--grace-max=1s")
 
     def check(self):
@@ -78,11 +44,11 @@ class IamTest(unittest.TestCase):
         self.connect()
         cluster.run("connection", "check", "iam")
 
-        foreign = self.create_key(self.iam, "app")["access_key_id"]
+        foreign = self.iam.create_key("app")["access_key_id"]
         cluster.rotate(PATH)
         self.assertRegex(cluster.wait_for_failure(PATH), f"allows 2 keys .*: {foreign}$")
         self.assertEqual(self.ids(), {first, foreign})
-        self.iam.delete_access_key(UserName="app", AccessKeyId=foreign)
+        self.iam.delete_key("app", foreign)
         cluster.run("rotate", "resume", PATH)
         cluster.wait_for_version(PATH, 2)
         second = self.value()
@@ -98,7 +64,7 @@ class IamTest(unittest.TestCase):
         cluster.wait_for_version(PATH, 2)
         self.assertRegex(cluster.run("alert", "list", "-o", "json"), f"may have left a key behind.*{lost}")
         self.assertEqual((self.value(), self.ids()), (second, {second["access_key_id"], lost}))
-        self.iam.delete_access_key(UserName="app", AccessKeyId=lost)
+        self.iam.delete_key("app", lost)
 
         cluster.rotate(PATH, "--emergency", "--reason=it is in a public repository")
         cluster.wait_for_version(PATH, 3)
@@ -110,10 +76,7 @@ class IamTest(unittest.TestCase):
         self.connect()
         allowed = self.check()
         self.assertEqual((allowed.returncode, self.ids()), (0, {self.first["access_key_id"]}))
-        policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ACTIONS[:2], "Resource": "*"}]}
-        self.require_authentication_after(1000)
-        self.iam.put_user_policy(UserName="rotator", PolicyName="keys", PolicyDocument=json.dumps(policy))
-        self.require_authentication_after(0)
+        self.iam.allow("rotator", ROTATOR_ACTIONS[:2])
         denied = self.check()
         self.assertEqual(denied.returncode, 6)
         self.assertIn("refused DeleteAccessKey", denied.stdout)
@@ -125,7 +88,7 @@ class IamTest(unittest.TestCase):
         self.cluster.start()
         self.cluster.wait_for_failure(PATH, "undoing", 2)
         (lost,) = self.ids() - {self.first["access_key_id"]}
-        self.iam.delete_access_key(UserName="app", AccessKeyId=lost)
+        self.iam.delete_key("app", lost)
         self.cluster.run("rotate", "resume", PATH)
         until("another key is requested", lambda: len(self.ids()) == 2, pause=0.2)
 

@@ -2,27 +2,19 @@
 
 import json
 import subprocess
-import sys
 import threading
 import unittest
-import urllib.error
-import urllib.request
-from http.server import ThreadingHTTPServer
 
 from support import RotatingCluster
-from testkit import REPOSITORY, until
-
-sys.path.append(str(REPOSITORY / "ops/docs/use"))
-import key_webhook
-
-SIGNING_KEY = "signs the requests"
+from testkit import until
+from vendors import SIGNING_KEY, KeyWebhook
 
 
-class Webhook(key_webhook.Webhook):
+class Webhook(KeyWebhook):
     """Remembers each key, and can spoil the reply that contains it."""
 
     def __init__(self):
-        super().__init__(key_webhook.Vendor(), SIGNING_KEY.encode())
+        super().__init__()
         self.values, self.spoil, self.unlabelled = [], {}, set()
 
     def reply(self, timestamp, signature, body):
@@ -41,11 +33,8 @@ class KeyWebhookTest(unittest.TestCase):
     def setUpClass(cls):
         cls.webhook = Webhook()
         cls.vendor = cls.webhook.vendor
-        server = ThreadingHTTPServer(("127.0.0.1", 0), key_webhook.handler(cls.webhook))
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        cls.addClassCleanup(server.server_close)
-        cls.addClassCleanup(server.shutdown)
-        cls.url = f"http://127.0.0.1:{server.server_port}"
+        cls.enterClassContext(cls.webhook.serving())
+        cls.url = cls.webhook.url
         cls.cluster = cls.enterClassContext(RotatingCluster(3))
         cls.cluster.run("put", "hook", "-", stdin=SIGNING_KEY)
         cls.cluster.run("connection", "put", "vendor", "--kind=key-webhook", "--address", cls.url, "--no-tls", "--admin=hook")
@@ -57,8 +46,7 @@ class KeyWebhookTest(unittest.TestCase):
 
     def enter(self, path):
         """Stores a key that a person has created at the vendor."""
-        with self.webhook.lock:
-            _, value = self.vendor.create_key(path, "entered")
+        value = self.webhook.create_key(path)
         self.cluster.run("put", path, "-", stdin=value)
         return value
 
@@ -70,13 +58,7 @@ class KeyWebhookTest(unittest.TestCase):
             return {key["value"] for key in self.vendor.keys.values() if key["user"] == path}
 
     def works(self, value):
-        request = urllib.request.Request(self.url, headers={"authorization": f"Bearer {value}"})
-        try:
-            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30).close()
-        except urllib.error.HTTPError as error:
-            error.close()
-            return False
-        return True
+        return self.webhook.works(value)
 
     def test_no_call_fails_through_ten_rotations_and_a_killed_leader_and_an_emergency_ends_the_leaked_key(self):
         cluster, path = self.cluster, "keys/mail"
