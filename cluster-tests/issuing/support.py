@@ -2,12 +2,14 @@
 
 import json
 import ssl
+import subprocess
 import urllib.request
 from collections.abc import Generator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from testkit import Cluster, until
+from testkit.company.people import PASSWORD
 
 Json = dict[str, Any]
 
@@ -25,6 +27,23 @@ class RotatingCluster(Cluster):
         tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.ca_file))
         self._opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), tls)
         self.variables["HOLDFAST_ENV"] = "production"
+
+    def attempt(self, *arguments: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        """Runs a command that may fail, and confirms its prompts."""
+        return subprocess.run(["holdfast", *arguments, "--yes"], env=self.variables, input=stdin, capture_output=True, text=True)
+
+    def log_in(self, name: str, policy: str) -> str:
+        """Creates a user, and returns the flag that runs a command as them."""
+        token = self.home / f"{name}.token"
+        self.run("user", "create", name, "--policy", policy, "--password-file=-", stdin=PASSWORD)
+        self.run("login", name, "--password-file=-", "--out", token, stdin=PASSWORD)
+        return f"--token-file={token}"
+
+    def put(self, path: str, value: Json | str, *flags: str) -> None:
+        if isinstance(value, str):
+            self.run("put", path, "-", *flags, stdin=value)
+        else:
+            self.run("put", path, "-", "--json", *flags, stdin=json.dumps(value))
 
     def get(self, route: str) -> Json:
         """Asks the running nodes in turn, until one answers."""
