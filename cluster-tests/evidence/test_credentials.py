@@ -29,7 +29,9 @@ class Credentials(Case):
         return {one["path"].split("/")[1] for one in entries if one["path"].startswith(f"{self.app}/") and one["state"] == "open"}
 
     def due(self, name, environment="development"):
-        (line,) = [one for one in self.sh(f"holdfast secret metadata {environment}:$APP/{name}").splitlines() if "rotation due" in one]
+        (line,) = [
+            one for one in self.sh(f"holdfast secret metadata {environment}:$APP/{name}").splitlines() if "rotation due" in one
+        ]
         return line.split()
 
     def test_an_exposure_outlasts_other_fields_pruning_and_the_secret_that_was_read(self):
@@ -50,16 +52,6 @@ class Credentials(Case):
         self.assertEqual((result["complete"], result["not_seen_revoked"]), (True, 3))
         self.store("imported", password + "\n")
         self.assertEqual(self.open(), {"imported"})
-
-    def test_a_restore_of_a_pruned_value_opens_it(self):
-        ana = self.token("ana", "development:$APP/*:read")
-        self.store("key", fresh(), "--max-versions 1")
-        self.sh(f"holdfast get $APP/key {ana} && holdfast snapshot save --name $APP")
-        self.store("key", fresh())
-        self.leave()
-        self.assertEqual(self.open(), set())
-        self.sh("holdfast snapshot restore --name $APP --prefix $APP/ --yes")
-        self.assertEqual(self.open(), {"key"})
 
     def test_a_right_guess_looks_like_a_wrong_one(self):
         ana, values = self.token("ana", "development:$APP/*:read"), {name: fresh() for name in ("key", "own-same", "own-other")}
@@ -112,7 +104,9 @@ class Credentials(Case):
         self.fails(3, "schedule", "holdfast rotate now $APP/key")
         self.sh("holdfast secret rollback $APP/key 1 --yes")
         self.store("key", first)
-        self.assertEqual(json.loads(self.attempt("holdfast rotate now --prefix $APP -o json").stdout)["paths"], [f"{self.app}/key"])
+        self.assertEqual(
+            json.loads(self.attempt("holdfast rotate now --prefix $APP -o json").stdout)["paths"], [f"{self.app}/key"]
+        )
         result = self.json("holdfast rotate now $APP/copy --emergency --reason leaked --yes")
         self.assertEqual(result["old_values"], {f"{self.app}/copy": "unmanaged"})
         until("both are rotated", lambda: first not in self.sh("holdfast get $APP/key $APP/copy -o json"))

@@ -117,6 +117,16 @@ class Exposures(Case):
         self.check_emergency()
         self.check_tokens_with_other_names()
 
+    def test_a_snapshot_brings_back_a_value_that_was_pruned_before_its_reader_left(self):
+        self.store("key", "--max-versions 1")
+        self.sh("holdfast policy put staff --allow '*:*:read' && holdfast token create ana --policy staff --out ana.token")
+        self.sh("holdfast get key --token-file ana.token && holdfast snapshot save --name early")
+        self.store("key")
+        result = self.json("holdfast offboard ana --revoke --yes")
+        self.assertEqual((result["complete"], result["not_seen_revoked"]), (True, 1))
+        self.sh("holdfast snapshot restore --name early --yes")
+        self.assertEqual(self.listed(), {"key": "warning"})
+
     def test_a_restore_brings_back_the_exposure_with_the_value(self):
         lost = self.cluster
         self.store("key")

@@ -184,9 +184,14 @@ class KeyWebhookTest(unittest.TestCase):
         self.enter("keys/identified")
         leaked = self.enter("keys/mistyped")
         self.cluster.run("put", "keys/mistyped", "-", stdin=f"Bearer {leaked}")
-        for path, version in ("keys/identified", 2), ("keys/mistyped", 3):
-            self.cluster.rotate(path, "--emergency", "--reason=leak")
+        for path, version, outcome in ("keys/identified", 2, "revoked"), ("keys/mistyped", 3, "not-revoked"):
+            answer = json.loads(self.cluster.run("rotate", "now", path, "--emergency", "--reason=leak", "--yes", "-o", "json"))
+            self.assertEqual(answer["old_values"], {path: outcome})
             self.cluster.wait_for_version(path, version)
+        posture = ["holdfast", "posture", "--kind=exposed", "-o", "json"]
+        findings = json.loads(subprocess.run(posture, env=self.cluster.variables, capture_output=True).stdout)["findings"]
+        severities = {finding["subject"]: finding["severity"] for finding in findings}
+        self.assertEqual((severities["keys/mistyped"], severities.get("keys/identified")), ("critical", None))
         (alert,) = self.alerts("keys/mistyped")
         self.assertIn(self.vendor.identify(leaked), alert["text"])
         self.assertEqual((alert["severity"], self.alerts("keys/identified")), ("critical", []))
