@@ -72,6 +72,29 @@ class Credentials(Case):
         self.assertFalse(self.json(f"holdfast exposure list {writer}")["coverage"]["complete"])
         self.assertNotIn(f"{self.app}/own", self.attempt(f"holdfast posture --kind exposed --all {writer}").stdout)
 
+    def test_a_writer_with_few_permissions_completes_an_offboarding_with_a_warning(self):
+        ana = self.token("ana", "development:$APP/*:read")
+        admin = self.token("admin", "development:$APP/*:read,create,update", "*:*:audit,identities,tokens")
+        self.store("key", fresh(), admin)
+        self.sh(f"holdfast get $APP/key {ana}")
+        self.leave()
+        self.store("key", fresh(), admin)
+        done = self.attempt(f"holdfast offboard $APP-ana -o json {admin}")
+        self.assertTrue(json.loads(done.stdout)["complete"])
+        self.assertIn("not compared with secrets that you may not read", done.stderr)
+
+    def test_an_emergency_for_a_guess_shows_nothing_after_it_is_pruned(self):
+        writer, value = self.token("writer", "development:$APP/own:list,create,update", "*:*:audit"), fresh()
+        self.store("key", value)
+        self.store("own", value, f"--max-versions 1 {writer}")
+        self.sh("holdfast rotate schedule create $APP/own --never")
+        self.sh(f"holdfast rotate now $APP/own --emergency --reason guess --yes {writer}")
+        for _ in range(3):
+            self.store("own", fresh())
+            self.store("own", fresh(), writer)
+        self.fails(3, "", "holdfast get $APP/own --version 1")
+        self.assertEqual((self.open(), self.open(writer)), ({"key"}, set()))
+
     def test_a_value_is_as_old_as_its_oldest_credential(self):
         value = {"host": "db1", "DB_PASSWORD": fresh(), "SMTP_PASSWORD": fresh()}
         self.store("a", value, "--type password")

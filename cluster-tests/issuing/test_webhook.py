@@ -184,7 +184,10 @@ class KeyWebhookTest(unittest.TestCase):
         self.enter("keys/identified")
         leaked = self.enter("keys/mistyped")
         self.cluster.run("put", "keys/mistyped", "-", stdin=f"Bearer {leaked}")
-        for path, version, outcome in ("keys/identified", 2, "revoked"), ("keys/mistyped", 3, "not-revoked"):
+        self.enter("keys/overwritten")
+        self.enter("keys/overwritten")
+        cases = ("keys/identified", 2, "revoked"), ("keys/mistyped", 3, "not-revoked"), ("keys/overwritten", 3, "not-revoked")
+        for path, version, outcome in cases:
             answer = json.loads(self.cluster.run("rotate", "now", path, "--emergency", "--reason=leak", "--yes", "-o", "json"))
             self.assertEqual(answer["old_values"], {path: outcome})
             self.cluster.wait_for_version(path, version)

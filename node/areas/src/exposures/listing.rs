@@ -80,6 +80,8 @@ fn recorded(state: &State, Exposed { place, standing, cause, exposure, sign_off 
     let mut entry = entry(state, place, cause, stage, cause.describe(exposure.access, |name| state.label(name)));
     if is_unrevoked {
         entry.detail.push_str("; readers no longer get it, but it is not revoked");
+    } else if standing == Standing::Current && place.secret.live().is_some_and(|live| live.credentials().len() > 1) {
+        entry.detail.push_str("; several of its fields look like credentials, and each has to change");
     }
     if is_unrevoked && !is_running && !state.is_revoked_by_rotation(place) {
         "no rotation will revoke the old value, so revoke it in the rotation target and sign it off"

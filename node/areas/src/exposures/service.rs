@@ -48,10 +48,15 @@ impl ExposuresService {
             (covered, Some(known))
         };
         // The search may have seen a newer state.
-        let (token, view) = (caller.token_of_answer(&done.view)?.clone(), self.0.view());
-        let listed = offloaded(move || Ok(listing::entries(&view.state, &caller.asking(&view, &token), known.as_ref())));
+        let (token, viewer, view) = (caller.token_of_answer(&done.view)?.clone(), caller.clone(), self.0.view());
+        let listed = offloaded(move || Ok(listing::entries(&view.state, &viewer.asking(&view, &token), known.as_ref())));
         let (mut exposures, gap) = listed.await?;
-        gap.into_iter().for_each(|why| known_values::add_gap(&mut covered, why));
+        match gap {
+            Some(why) if message.person.is_empty() => known_values::add_gap(&mut covered, why),
+            // As a gap, it would keep every offboarding by this caller incomplete for good.
+            Some(why) => caller.warn(why),
+            None => {}
+        }
         exposures.retain(|entry| message.environment.is_empty() || entry.environment == message.environment);
         let omitted = exposures.len().saturating_sub(PAGE_SIZE) as u64;
         if omitted > 0 {

@@ -6,7 +6,7 @@
 mod shape;
 
 use crate::connection_string::{ConnectionString, Part};
-use node_domain::secret::field_names::{NameKind, classify, is_user_or_address};
+use node_domain::secret::field_names::{NameKind, classify, is_secret, is_user_or_address};
 use node_domain::secret::fingerprints::{Details, Fingerprint, Fingerprints, ValueKind};
 use prost::Message as _;
 use proto::v1;
@@ -78,10 +78,12 @@ impl Search<'_> {
         let is_account = is_user_or_address(name) && matches!(named, NameKind::Setting | NameKind::Unknown);
         let rank = match (named, shape::kind_of(text)) {
             (NameKind::Password, _) => Some(Rank::Password),
+            // Such as `max_tokens` or `password_changed`.
+            (NameKind::Credential, ValueKind::Setting) if !is_secret(name) => Some(Rank::Possible),
             (NameKind::Credential, _) => Some(Rank::Named),
             (NameKind::Setting, _) | (_, ValueKind::Setting) => None,
-            // A URL may contain the id of a tenant.
-            (_, ValueKind::Credential) if !is_account && shape::after_scheme(text).is_none() => Some(Rank::Random),
+            (NameKind::Key, ValueKind::Credential) => Some(Rank::Random),
+            (_, ValueKind::Credential) if !is_account && !shape::is_endpoint(text) => Some(Rank::Random),
             _ => Some(Rank::Possible),
         };
         if let Some(rank) = rank {
@@ -107,11 +109,31 @@ impl Search<'_> {
                 self.add_to_account(&rest);
             }
         }
-        let has_any = self.found[before..].iter().any(|(rank, _)| *rank < Rank::Possible);
-        if !has_any {
+        if self.found[before..].iter().all(|(rank, _)| *rank == Rank::Possible) {
             self.found.truncate(before);
+            if !text.starts_with(['{', '[']) && !text.starts_with("-----BEGIN ") {
+                self.labelled_words(text, depth);
+            }
         }
-        has_any
+        self.found.len() > before
+    }
+
+    /// One assignment, or else the random words that follow the name of a credential, as in XML, `.netrc` or `Bearer TOKEN`.
+    fn labelled_words(&mut self, text: &str, depth: usize) {
+        let is_label = |name: &str| !name.starts_with('/') && !matches!(classify(name), NameKind::Unknown | NameKind::Setting);
+        let is_variable =
+            |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_ ".contains(&byte)) && is_label(name);
+        if text.split_once('=').is_some_and(|(name, value)| is_variable(name) && !value.contains(['\n', ';'])) {
+            return self.lines(text, depth);
+        }
+        let mut previous = "";
+        for word in text.split([' ', '\t', '\r', '\n', '<', '>', '"', '\'', ';', '&']).filter(|word| !word.is_empty()) {
+            let (name, value) = word.split_once('=').filter(|(_, value)| value.len() > 1).unwrap_or((previous, word));
+            if !name.is_empty() && shape::kind_of(value) == ValueKind::Credential && is_label(name) {
+                self.add(Rank::Random, value);
+            }
+            previous = word;
+        }
     }
 
     fn lines(&mut self, text: &str, depth: usize) {

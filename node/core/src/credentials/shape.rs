@@ -12,15 +12,11 @@ const TOKEN_BYTES_MIN: usize = 16;
 
 pub(super) fn kind_of(text: &str) -> ValueKind {
     if let Some(rest) = after_scheme(text) {
-        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let mut parts = path.split(['/', '?', '&', '=', '#']).chain(authority.split_once('@').map(|(user, _)| user));
-        let has_token = parts.any(|part| part.len() >= TOKEN_BYTES_MIN && is_random(part)) || rest.contains(';');
-        return if has_token { ValueKind::Credential } else { ValueKind::Setting };
+        return if tokens_in(rest).next().is_some() || rest.contains(';') { ValueKind::Credential } else { ValueKind::Setting };
     }
     let is_public = ["-----BEGIN CERTIFICATE", "-----BEGIN PUBLIC", "ssh-rsa ", "ssh-ed25519 ", "arn:"];
-    let is_date = text.contains(['-', ':', '.']) && text.bytes().all(|byte| b"0123456789-:.+TZ ".contains(&byte));
     if text.len() < TEXT_BYTES_MIN
-        || is_date
+        || is_date(text)
         || is_public.iter().any(|start| text.starts_with(start))
         || text.split(',').all(is_address)
     {
@@ -32,8 +28,24 @@ pub(super) fn kind_of(text: &str) -> ValueKind {
     }
 }
 
+fn is_date(text: &str) -> bool {
+    matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..]) && text.bytes().all(|byte| b"0123456789-:.+TZ ".contains(&byte))
+}
+
+/// Whether it is a URL whose random parts are more likely the ids of a tenant or an account than tokens.
+pub(super) fn is_endpoint(text: &str) -> bool {
+    let is_id = |part: &str| part.contains('.') || uuid::Uuid::try_parse(part).is_ok_and(|_| part.contains('-'));
+    after_scheme(text).is_some_and(|rest| rest.contains("/oauth") || tokens_in(rest).all(is_id))
+}
+
+fn tokens_in(url: &str) -> impl Iterator<Item = &str> {
+    let (authority, path) = url.split_once('/').unwrap_or((url, ""));
+    let parts = path.split(['/', '?', '&', '=', '#']).chain(authority.split_once('@').map(|(user, _)| user));
+    parts.filter(|part| part.len() >= TOKEN_BYTES_MIN && is_random(part))
+}
+
 /// The rest of a URL.
-pub(super) fn after_scheme(text: &str) -> Option<&str> {
+fn after_scheme(text: &str) -> Option<&str> {
     let (scheme, rest) = text.split_once("://").filter(|_| !text.contains(char::is_whitespace))?;
     scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-:".contains(&byte)).then_some(rest)
 }

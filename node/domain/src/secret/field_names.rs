@@ -11,12 +11,14 @@ const ADDRESS_ENDINGS: [&str; 11] =
     ["host", "hostname", "server", "address", "port", "database", "dbname", "db", "schema", "engine", "sslmode"];
 
 /// Last words of names that hold a credential which a rotation would not pick by itself.
-const CREDENTIAL_WORDS: &str = "bindpass credential credentials hook key keys passwords pin salt secrets seed tokens webhook";
+const CREDENTIAL_WORDS: &str = "bindpass credential credentials passwords pin secrets tokens";
+const KEY_WORDS: &str = "basic bearer hook key keys salt seed webhook";
 /// Last words of names that hold something public.
-const SETTING_WORDS: &str = "account addr address algorithm arn at audience bucket ca cert certificate chain comment date dbname description \
-    dir dn domain driver email endpoint engine env environment fingerprint format host hostname hosts id identifier ip issuer label level locale \
-    login mode name namespace note owner path pgdatabase pghost pgport pguser port prefix project protocol region role schema scope serial sid sslmode \
-    tenant timeout timezone ttl type tz user username version zone";
+const SETTING_WORDS: &str = "account addr address algorithm arn at audience bucket build ca cert certificate chain checksum comment \
+    commit date dbname description digest dir dn domain driver email endpoint engine env environment file fingerprint format host hostname \
+    hosts id identifier image ip issuer label level locale login mode name namespace note owner path pgdatabase pghost pgport pguser policy \
+    port prefix project protocol region revision schema scope serial sha sid sslmode tag tenant timeout timezone ttl type tz user username \
+    version zone";
 
 /// What the name of a field or the path of a secret suggests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,13 +27,15 @@ pub enum NameKind {
     Password,
     /// Another credential.
     Credential,
+    /// A credential if the value looks like one, which that of `partition_key` does not.
+    Key,
     /// Only the value can tell.
     Unknown,
     /// A host, a user, an id or the like.
     Setting,
 }
 
-/// Judges a name by its last word.
+/// Judges a name mostly by its last word.
 #[must_use]
 pub fn classify(name: &str) -> NameKind {
     let trimmed = name.trim_end_matches(|character: char| !character.is_ascii_alphabetic());
@@ -39,14 +43,18 @@ pub fn classify(name: &str) -> NameKind {
         |pair: &[u8]| !pair[0].is_ascii_alphabetic() || (pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase());
     let last_word = &trimmed.as_bytes()[trimmed.as_bytes().windows(2).rposition(starts_word).map_or(0, |at| at + 1)..];
     let is_among = |words: &str| words.split(' ').any(|word| word.as_bytes().eq_ignore_ascii_case(last_word));
+    let mentions_password =
+        name.rsplit('/').next().unwrap_or(name).split(['_', '-', '.']).any(|word| word.eq_ignore_ascii_case("password"));
     if name == "password" || ends_with(name, &["secretaccesskey"]) {
         NameKind::Password
     } else if is_secret(trimmed) || ends_with(trimmed, &["secretid", "privatekey", "hookurl"]) {
         NameKind::Credential
     } else if is_among(SETTING_WORDS) || ends_with(trimmed, &["publickey", "publishablekey"]) {
-        NameKind::Setting
-    } else if is_among(CREDENTIAL_WORDS) {
+        if mentions_password { NameKind::Key } else { NameKind::Setting }
+    } else if is_among(CREDENTIAL_WORDS) || mentions_password {
         NameKind::Credential
+    } else if is_among(KEY_WORDS) {
+        NameKind::Key
     } else {
         NameKind::Unknown
     }

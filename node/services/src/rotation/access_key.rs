@@ -67,8 +67,8 @@ mod tests {
     fn a_copy_of_a_key_is_percent_encoded_only_in_a_url() {
         for (old, before, after) in [
             ("oldoldoldoldoldold", r"s3://id:oldoldoldoldoldold@b\nkey=oldoldoldoldoldold", r"s3://id:n%2Fw@b\nkey=n/w"),
-            ("old/old+oldoldold", "s3://id:old%2Fold%2Boldoldold@b", "s3://id:n%2Fw@b"),
-            ("old/old+oldoldold", "s3://id:old%2Fold+oldoldold@b", "s3://id:n%2Fw@b"),
+            ("old/old+oldoldold", "s3://id:old%2Fold%2Boldoldold@b", "s3://id:n%2Fw@b"), // holdfast:allow
+            ("old/old+oldoldold", "s3://id:old%2Fold+oldoldold@b", "s3://id:n%2Fw@b"),   // holdfast:allow
             ("none", "acl=none", "acl=none"),
         ] {
             assert_eq!(*replace_copies(before, old, "n/w"), after);

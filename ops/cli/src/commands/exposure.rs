@@ -88,7 +88,7 @@ pub(super) fn rows(out: &mut dyn Write, entries: &[v1::ExposedValue]) -> io::Res
     let row = |entry: &v1::ExposedValue| {
         let detail = match entry.state.as_str() {
             "signed-off" => format!("{}: {}", entry.signed_off_by, entry.sign_off_reason),
-            "open" if !entry.manual_reason.is_empty() => format!("{}; replace it by hand: {}", entry.detail, entry.manual_reason),
+            "open" if !entry.manual_reason.is_empty() => format!("{}; it needs a person: {}", entry.detail, entry.manual_reason),
             _ if is_not_seen_revoked(entry) => format!("{}; Holdfast did not see it revoked", entry.detail),
             _ => entry.detail.clone(),
         };

@@ -170,7 +170,7 @@ impl ExposureCause {
         let verb = access.word();
         match self {
             Self::Leak => "a scan has found it".to_owned(),
-            Self::Emergency => "an emergency rotation was requested for it".to_owned(),
+            Self::Emergency => "an emergency rotation was requested for this credential".to_owned(),
             Self::BreakGlass(id) => format!("it was {verb} under break-glass request {id}"),
             Self::Compromised(name) => format!("{} {verb} it, and was reported as compromised", label(name)),
             Self::Leaver(name) => format!("{} {verb} it, and has left", label(name)),

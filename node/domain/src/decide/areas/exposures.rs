@@ -3,7 +3,7 @@
 use super::break_glass::one_line;
 use crate::areas::AreaEvent;
 use crate::areas::exposures::{
-    Access, EXPOSURES_MAX, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, VersionId,
+    Access, EXPOSURES_MAX, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, Revocation, ValueId, VersionId,
 };
 use crate::areas::offboarding::{ItemKind, Leaver};
 use crate::decide::{Answer, Context, Decided, Desk};
@@ -13,6 +13,7 @@ use crate::operation::{CREDENTIALS_LEVEL, Operation};
 use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
 use crate::secret::Secret;
+use crate::secret::fingerprints::ValueKind;
 use crate::state::{Exposed, ExposureView, State};
 use std::collections::BTreeSet;
 
@@ -69,8 +70,14 @@ pub(in crate::decide) fn of_emergency(state: &State, environment: &EnvironmentNa
         };
         let current =
             (!ExposureView::public(state).of_secret(environment, secret).iter().any(is_reported)).then_some(secret.newest);
-        let in_grace = state.rotation.of(environment).runs.get(&secret.id).filter(|run| run.is_finished());
-        let numbers = current.into_iter().chain(in_grace.map(|run| run.beginning.from));
+        // The leaked one may be in its grace period, or have been overwritten by hand. A placeholder is no credential.
+        let is_unrevoked = |value: ValueId| {
+            state.areas.exposures.revocation(value).is_some_and(|row| *row != Revocation::Confirmed)
+                && !state.is_exposed_by(value, &ExposureCause::Emergency)
+        };
+        let earlier = secret.versions.iter().filter(|old| old.reuse.kind() == Some(ValueKind::Credential));
+        let earlier = earlier.filter(|old| ValueId::all_in(secret.id, old).any(is_unrevoked));
+        let numbers = current.into_iter().chain(earlier.map(|old| old.number));
         versions.extend(numbers.map(|number| (VersionId { secret: secret.id, number }, Access::Read)));
     }
     opened(state, ExposureCause::Emergency, versions)

@@ -54,7 +54,10 @@ impl State {
     #[must_use]
     pub fn values_of(&self, version: VersionId) -> Vec<ValueId> {
         if let Some(kept) = self.kept_version(version) {
-            return ValueId::all_in(version.secret, kept).collect();
+            // A version that was destroyed before the upgrade cannot be parsed, but its copies were.
+            let is_unparsed = self.members.level() >= CREDENTIALS_LEVEL && kept.reuse.kind().is_none() && !kept.is_unparsed();
+            let copied = if is_unparsed { self.areas.exposures.spanning(version) } else { Vec::new() };
+            return ValueId::all_in(version.secret, kept).chain(copied).collect();
         }
         let forgotten = (self.members.level() >= CREDENTIALS_LEVEL).then(|| ValueId::forgotten(version.secret));
         self.areas.exposures.spanning(version).into_iter().chain(forgotten).collect()

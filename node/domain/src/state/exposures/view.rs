@@ -137,12 +137,25 @@ impl<'a> ExposureView<'a> {
     /// Why an auditor's list for these causes may lack entries that another one sees. It does not depend on any value.
     pub fn gap(&self, wanted: impl Fn(&ExposureCause) -> bool) -> Option<&'static str> {
         let caller = self.restriction.as_ref().filter(|caller| caller.is_auditor)?;
-        let has_written = |secret: &Secret| secret.versions.iter().any(|version| caller.wrote(version));
+        let may_write = self.may_be_guess(caller, None);
+        let has_written = |secret: &Secret| {
+            (may_write && secret.version(1).is_none()) || secret.versions.iter().any(|version| caller.wrote(version))
+        };
         let is_writer = || self.state.environments().flat_map(|home| home.secrets.values()).any(|secret| has_written(secret));
-        let exposed: Vec<_> = self.recorded(&wanted).filter_map(|value| self.state.place_of(value)).collect();
-        let is_partial = exposed.iter().any(|place| place.versions().next().is_some_and(|first| caller.wrote(first)))
-            || (exposed.iter().any(|place| !self.may_read(*place)) && is_writer());
-        is_partial.then_some("values that you wrote are not compared with secrets that you may not read; an auditor sees all")
+        let exposed: Vec<_> = self.recorded(&wanted).map(|value| self.state.place_of(value)).collect();
+        let is_partial = exposed.iter().any(|place| self.may_be_guess(caller, *place))
+            || (exposed.iter().any(|place| place.is_none_or(|place| !self.may_read(place))) && is_writer());
+        is_partial.then_some(
+            "values that you may have written are not compared with secrets that you may not read; ask an administrator",
+        )
+    }
+
+    /// Whether a replaced credential for which an emergency was requested is neither revoked nor signed off.
+    #[must_use]
+    pub fn has_unrevoked_emergency(&self, environment: &'a EnvironmentName, secret: &'a Secret) -> bool {
+        let pending = self.state.areas.exposures.revocations_of(secret.id).filter(|(_, row)| **row != Revocation::Confirmed);
+        let mut exposures = pending.flat_map(|(value, _)| self.of_place(ValuePlace { environment, secret, value }));
+        exposures.any(|exposed| exposed.is_open() && *exposed.cause == ExposureCause::Emergency)
     }
 
     /// What has become of a credential.
@@ -199,9 +212,24 @@ impl<'a> ExposureView<'a> {
             return false;
         }
         let Some(caller) = self.restriction.as_ref().filter(|_| !is_copy) else { return true };
-        let may_be_guess = |at: ValuePlace<'_>| !caller.is_auditor || at.versions().any(|version| caller.wrote(version));
-        (!may_be_guess(place) || other.is_some_and(|other| self.may_read(other)))
-            && (!other.is_some_and(may_be_guess) || self.may_read(place))
+        (!self.may_be_guess(caller, Some(place)) || other.is_some_and(|other| self.may_read(other)))
+            && (!self.may_be_guess(caller, other) || self.may_read(place))
+    }
+
+    /// Whether the caller may have written the credential there. Where its first version or its secret is gone, permission to write decides.
+    fn may_be_guess(&self, caller: &Restriction<'_>, place: Option<ValuePlace<'_>>) -> bool {
+        let Some(asking) = caller.asking.filter(|_| caller.is_auditor) else { return true };
+        let (state, mut writing) = (self.state, [Capability::Create, Capability::Update].into_iter());
+        let Some(place) = place else {
+            return writing.any(|write| {
+                state.environments.keys().any(|name| state.authorize_under(asking, write, name, String::new()).is_ok())
+            });
+        };
+        let is_pruned = state.first_version_with(place).is_some_and(|first| place.secret.version(first).is_none());
+        place.versions().any(|version| caller.wrote(version))
+            || (is_pruned
+                && writing
+                    .any(|write| state.judge(asking, write, Some(place.environment), place.secret.path.as_str()).is_allowed()))
     }
 
     fn may_read(&self, place: ValuePlace<'_>) -> bool {

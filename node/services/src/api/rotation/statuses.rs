@@ -11,8 +11,7 @@ use node_domain::folder::Folder;
 use node_domain::ids::Stamp;
 use node_domain::rotation::{Home, Phase, Run, Schedule, Target, When};
 use node_domain::secret::Secret;
-use node_domain::state::Environment;
-use node_domain::state::Sight;
+use node_domain::state::{Environment, ExposureView, Sight};
 use node_domain::{Rejection, limits};
 use proto::v1;
 use std::collections::HashMap;
@@ -129,7 +128,10 @@ pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: 
         asked_by: asked.map(|asked| asked.by.to_string()).unwrap_or_default(),
         reason: asked.map(|asked| asked.reason.clone()).unwrap_or_default(),
         is_emergency: asked.is_some_and(|asked| asked.is_emergency) || rotation.is_urgent(secret.id),
-        old_value_revoked: view.state.is_predecessor_revoked(secret),
+        old_value_revoked: view
+            .state
+            .is_predecessor_revoked(secret)
+            .map(|is_revoked| is_revoked && !ExposureView::public(&view.state).has_unrevoked_emergency(environment, secret)),
         ..Default::default()
     };
     if let Some(run) = run {
