@@ -226,18 +226,21 @@ async fn a_promotion_is_planned_without_values_approved_by_another_and_applied_a
     assert_eq!(get(&world.root, "production", "app/db").await.unwrap(), "planted-staging");
     assert_eq!(get(&world.root, "production", "app/key").await.unwrap(), "planted-key");
     assert!(get(&ana, "production", "app/db").await.is_err(), "whoever promotes does not read");
-    // A plan that has gone stale is refused with both versions, and only a reader of the target sees that a value is the same.
+    // A plan that has gone stale is refused with both versions, and only a reader of the target sees that two values happen to be equal.
     let items = vec![v1::PromotionItem { from: "app/db".into(), to: "app/db".into() }];
     let request = v1::PlanPromotionRequest { from: "staging".into(), to: "production".into(), items, prefixes: Vec::new() };
     let of_reader = world.root.promotions().plan(request.clone()).await.unwrap();
     assert_eq!(of_reader.items[0].kind, "same");
     assert_eq!(ana.promotions().get(by_id(of_reader.id)).await.unwrap().items[0].kind, "changed");
+    assert_eq!(ana.promotions().plan(request.clone()).await.unwrap().items[0].kind, "same", "it came from that version");
+    world.put("production", "app/db", "planted-guess").await;
+    world.put("staging", "app/db", "planted-guess").await;
     let plan = ana.promotions().plan(request).await.unwrap();
     assert_eq!(plan.items[0].kind, "changed");
     bob.promotions().approve(by_id(plan.id)).await.unwrap();
     world.put("staging", "app/db", "planted-later").await;
     let stale = ana.promotions().apply(by_id(plan.id)).await.unwrap_err();
-    assert_eq!(stale.message, "staging:app/db is at v2, not v1");
+    assert_eq!(stale.message, "staging:app/db is at v3, not v2");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,7 +11,7 @@ from testkit.fake_clock import FakeClock
 DOMAIN = REPOSITORY / "node/domain/src"
 REGISTER = REPOSITORY / "node/areas/src/posture/findings/deadlines/register.txt"
 TYPE = re.compile(r"^(?:pub\S* )?(?:struct|enum) (\w+)[^\n;]*\{\n(.*?)^\}", re.MULTILINE | re.DOTALL)
-DATE = re.compile(r"(\w+): (?:Option<)?(?:Stamp|ClockTime)\b")
+DATE = re.compile(r"(\w+): (?:Option<)?(?:Stamp|OptionalStamp|ClockTime)\b")
 LIFETIME = re.compile(r"const (\w*(?:TTL|_AGE|VALID|PENDING|APPROVED|REVIEW|IDLE|LIFETIME|EXPIRY)_[MU]S)")
 # Fields with such names say when something happened.
 PAST = re.compile(r"\w*(ed|since|begins)|(first|last|oldest)\w*|at|begun|cleaned_up|clock|log|now|retention|stamp|written")

@@ -26,7 +26,7 @@ class Offboarding(CommandCase):
 
     def add_route(self):
         vault = MockVault()
-        self.put("stores/team", {"token": "mock-token"})
+        self.put("stores/team", {"token": f"mock-{self.app}"})
         self.as_leaver(f"store put team --kind vault --endpoint {self.serve(vault)} --credential stores/team")
         self.as_leaver("route put team --prefix app/ --to team")
         self.addCleanup(self.sh, "holdfast route delete team")
