@@ -98,9 +98,11 @@ impl Search<'_> {
     fn document(&mut self, text: &str, depth: usize) -> bool {
         let Some(depth) = depth.checked_sub(1) else { return false };
         let before = self.found.len();
-        if let Some(Ok(value)) = text.starts_with(['{', '[']).then(|| serde_json::from_str(text)) {
+        let json = text.starts_with(['{', '[']).then(|| serde_json::from_str(text).ok()).flatten();
+        let is_json = json.is_some();
+        if let Some(value) = json {
             self.json("", value, depth);
-        } else if text.contains('\n') {
+        } else if text.contains(['\n', '\r']) {
             self.lines(text, depth);
         } else if let Some(parsed) = ConnectionString::parse(text) {
             let passwords: Vec<_> = parsed.values(Part::Password).filter(|password| !password.is_empty()).collect();
@@ -111,7 +113,7 @@ impl Search<'_> {
         }
         if self.found[before..].iter().all(|(rank, _)| *rank == Rank::Possible) {
             self.found.truncate(before);
-            if !text.starts_with(['{', '[']) && !text.starts_with("-----BEGIN ") {
+            if !is_json && !text.starts_with("-----BEGIN ") {
                 self.labelled_words(text, depth);
             }
         }
@@ -127,7 +129,9 @@ impl Search<'_> {
             return self.lines(text, depth);
         }
         let mut previous = "";
-        for word in text.split([' ', '\t', '\r', '\n', '<', '>', '"', '\'', ';', '&']).filter(|word| !word.is_empty()) {
+        for word in
+            text.split([' ', '\t', '\r', '\n', '<', '>', '"', '\'', ';', '&']).filter(|word| !["", ":", "="].contains(word))
+        {
             let (name, value) = word.split_once('=').filter(|(_, value)| value.len() > 1).unwrap_or((previous, word));
             if !name.is_empty() && shape::kind_of(value) == ValueKind::Credential && is_label(name) {
                 self.add(Rank::Random, value);
@@ -137,7 +141,7 @@ impl Search<'_> {
     }
 
     fn lines(&mut self, text: &str, depth: usize) {
-        let mut lines = text.lines().map(str::trim);
+        let mut lines = text.split(['\n', '\r']).map(str::trim);
         while let Some(line) = lines.next() {
             if line.contains("-----BEGIN ") && !line.contains("-----END ") {
                 let body: Vec<&str> = lines.by_ref().take_while(|line| !line.contains("-----END ")).collect();
@@ -146,7 +150,8 @@ impl Search<'_> {
                 }
             } else if let Some((name, value)) = line.split_once(['=', ':']) {
                 let value = if value.starts_with("//") { line } else { value.split(" #").next().unwrap_or(value) };
-                self.field(name.trim(), value.trim().trim_matches(['"', '\'']), depth);
+                let quoted = ['"', '\''].into_iter().find_map(|quote| value.trim().strip_prefix(quote)?.split(quote).next());
+                self.field(name.trim(), quoted.unwrap_or(value.trim()), depth);
             }
         }
     }

@@ -20,6 +20,9 @@ fn a_credential_is_found_in_every_form_and_nothing_beside_it() {
         let key = format!("k7{}", storage_crypto::hex::encode(&random::<12>(&entropy)));
         for value in [
             json!(key),
+            json!(format!("PASSWORD={key}\rHOST=db1\r")),
+            json!(format!(r#"{{"password": "{key}", "host": "db1",}}"#)),
+            json!(format!("// a comment\n{{\n\"password\": \"{key}\",\n\"host\": \"db1\"\n}}")),
             json!(format!("API_KEY={key}\n")),
             json!(format!("<db>\n<password>{key}</password>\n<host>db1</host></db>")),
             json!(format!("machine db1 login app password {key}")),
