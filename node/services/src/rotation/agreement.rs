@@ -24,8 +24,6 @@ const PERIOD: Duration = Duration::from_secs(20);
 const PERIOD_OF_TESTS: Duration = Duration::from_millis(500);
 /// Rounds between two samples, and at most between two retries: five minutes.
 const SAMPLE_ROUNDS: u64 = 15;
-/// The same for a webhook, where each test is an audit record: a day.
-const WEBHOOK_SAMPLE_ROUNDS: u64 = 4_320;
 const MANUAL: &str = "databases.md#a-database-that-comes-back-from-a-backup";
 /// Secrets that an alert names.
 const NAMED_MAX: usize = 10;
@@ -74,15 +72,14 @@ impl Rotator {
         statuses: &mut Statuses,
     ) -> Vec<&'a StoredValue> {
         let Some(kind) = values.first().map(|value| value.connection.kind) else { return Vec::new() };
-        let interval = if kind.is_webhook() { WEBHOOK_SAMPLE_ROUNDS } else { SAMPLE_ROUNDS };
-        let mut is_sampling = !kind.issues_keys() && round.is_multiple_of(interval);
+        let mut is_sampling = !kind.issues_keys() && round.is_multiple_of(SAMPLE_ROUNDS);
         let (mut rejected, mut tested) = (Vec::new(), 0);
         for value in values {
             let status = statuses.entry(version_of(value)).or_insert(Status::Untested);
             let (is_due, next_delay) = match *status {
                 Status::Untested | Status::Rejected => (true, 1),
                 Status::Unanswered { round: last, delay_rounds } => (round >= last + delay_rounds, delay_rounds * 2),
-                Status::Accepted => (is_sampling, interval),
+                Status::Accepted => (is_sampling, SAMPLE_ROUNDS),
                 Status::Reported => continue,
             };
             if !is_due || tested == TESTED_MAX {
@@ -98,7 +95,7 @@ impl Rotator {
                 Ok(false) if *status == Status::Rejected => rejected.push(value),
                 Ok(false) => *status = Status::Rejected,
                 Err(_) => {
-                    *status = Status::Unanswered { round, delay_rounds: next_delay.min(interval) };
+                    *status = Status::Unanswered { round, delay_rounds: next_delay.min(SAMPLE_ROUNDS) };
                     break;
                 }
             }
