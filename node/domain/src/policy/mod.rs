@@ -54,5 +54,5 @@ pub use view::{PolicyView, Summary};
 
 /// The policy that allows everything. It exists from the start and cannot be changed.
 pub const ROOT: &str = "root";
-/// Who stands in the journal for the founding.
+/// The principal under which the audit log records what the cluster itself does, such as its initialization and rotations.
 pub const FOUNDER: &str = "holdfast";
