@@ -49,6 +49,15 @@ async fn a_file_in_a_folder_beside_the_set_is_none_of_its_files() {
     assert!(store.set().await.unwrap().strays.is_empty());
 }
 
+#[tokio::test]
+async fn a_second_copy_of_a_file_gets_the_same_verdict() {
+    let (from, scratch) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (store, entry) = (Store::directory(from.path()).unwrap(), Entry { is_continuous: true, ..full(1) });
+    store.write_object(&entry.path(), vec![0; 100]).await.unwrap();
+    let first = store.checked_copy(&entry, scratch.path()).await.unwrap().unwrap_err();
+    assert_eq!(store.checked_copy(&entry, scratch.path()).await.unwrap().unwrap_err(), first);
+}
+
 #[test]
 fn what_a_store_answers_is_told_without_its_markup() {
     let said =

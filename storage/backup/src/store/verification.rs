@@ -27,6 +27,10 @@ impl Store {
         // A running cluster deletes the files of its continuous backup soon, so those are always copied.
         let in_place = self.local(&entry.file).filter(|_| !entry.is_continuous);
         let path = in_place.clone().unwrap_or_else(|| scratch.join(format!("{}.copy", entry.file.replace('/', "_"))));
+        if in_place.is_none() {
+            // An earlier attempt may have left a copy. If it cannot be removed, the download fails.
+            let _ = tokio::fs::remove_file(&path).await;
+        }
         if in_place.is_none() && !self.fetch_file(&entry.path(), &path).await? {
             return Ok(Err(format!("{} is missing", entry.file)));
         }
