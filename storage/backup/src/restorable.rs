@@ -97,7 +97,7 @@ impl BackupSet {
 
     fn damaged_manifest_after(&self, point: (u32, u64)) -> Option<String> {
         let (path, why) = self.bad.iter().find(|(path, _)| position_in(path).is_none_or(|position| position > point))?;
-        Some(format!("{path} was changed or damaged ({why}) and may describe the newest snapshot"))
+        Some(format!("{path} was changed or damaged, or is unreadable ({why}), and may describe the newest snapshot"))
     }
 
     fn gap_after(&self, point: (u32, u64)) -> Option<String> {

@@ -189,7 +189,7 @@ async fn set_of(store: &Store) -> Result<BackupSet, Failure> {
 pub(super) fn refused(error: StoreError) -> Failure {
     let exit = match &error {
         StoreError::Place { .. } | StoreError::Missing(_) | StoreError::Unmounted(_) | StoreError::BuiltWithoutS3 => Exit::Usage,
-        StoreError::Store { .. } => Exit::Unavailable,
+        StoreError::Store { .. } | StoreError::Unreadable { .. } => Exit::Unavailable,
         StoreError::Disk { cause, .. } => Exit::of_io(cause),
     };
     Failure::new(exit, "cannot use the snapshot location", error.to_string())

@@ -1,11 +1,13 @@
 //! Reads which files a store has. A manifest is read again only when it or its file has changed.
 
+use super::unreadable::is_unreadable;
 use super::{Abandoned, Store, StoreError, words};
 use crate::entry::{CONTINUOUS_FOLDER, ENTRY_BYTES_MAX, ENTRY_EXTENSION, Entry, position_in};
 use crate::set::BackupSet;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::{ObjectMeta, ObjectStoreExt};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 /// Only the newest files of an epoch's continuous backup are read, because merged ones pile up where nothing may be deleted.
 pub const CONTINUOUS_FILES_MAX: usize = 1024;
@@ -24,6 +26,10 @@ pub(super) struct Cached {
     entry: Entry,
     /// Whether the file is intact, once that is known.
     pub(super) verdict: Option<Result<(), String>>,
+    /// When the file was last read or probed.
+    pub(super) read_at: Option<Instant>,
+    /// Set for an unreadable file, which can become readable without a change in the listing.
+    pub(super) expires_at: Option<Instant>,
 }
 
 enum Manifest {
@@ -155,7 +161,7 @@ impl Store {
 
     async fn read_manifest(&self, path: &str, mut versions: (ObjectMeta, Option<ObjectMeta>)) -> Result<Manifest, StoreError> {
         let cached = self.cache.lock().get(path).filter(|known| known.versions == versions).cloned();
-        if let Some(known) = cached {
+        if let Some(known) = cached.filter(|known| known.expires_at.is_none_or(|at| Instant::now() < at)) {
             return Ok(Manifest::Valid(Box::new(known)));
         }
         if versions.0.size > ENTRY_BYTES_MAX {
@@ -166,7 +172,7 @@ impl Store {
             // The set has just been pruned.
             Err(object_store::Error::NotFound { .. }) => return Ok(Manifest::Gone),
             // One that was archived does not keep the others from being read.
-            Err(error @ object_store::Error::PermissionDenied { .. }) => {
+            Err(error) if is_unreadable(&error) => {
                 return Ok(Manifest::Bad(format!("it cannot be read: {}", words(&error))));
             }
             Err(error) => return Err(self.failed("read", path)(error)),
@@ -185,7 +191,7 @@ impl Store {
             Some(file) if file.size == entry.bytes => None,
             Some(file) => Some(Err(format!("{} is damaged: it has {} bytes instead of {}", entry.file, file.size, entry.bytes))),
         };
-        let known = Cached { versions, entry, verdict };
+        let known = Cached { versions, entry, verdict, read_at: None, expires_at: None };
         self.cache.lock().insert(path.to_owned(), known.clone());
         Ok(Manifest::Valid(Box::new(known)))
     }

@@ -14,6 +14,7 @@ mod objects;
 mod s3;
 #[cfg(test)]
 mod tests;
+mod unreadable;
 mod verification;
 
 pub use abandoned::Abandoned;
@@ -74,6 +75,16 @@ pub enum StoreError {
         /// Where.
         place: String,
         /// What it said.
+        cause: String,
+    },
+    /// The store works, but will not return this object: it is in an archive tier, or permission is denied.
+    #[error("read {what} in {place}: {cause}")]
+    Unreadable {
+        /// The object.
+        what: String,
+        /// The location.
+        place: String,
+        /// The store's answer.
         cause: String,
     },
     /// The disk of this machine refused.
@@ -165,7 +176,10 @@ impl Store {
 
     fn failed(&self, doing: &'static str, what: &str) -> impl FnOnce(object_store::Error) -> StoreError + use<> {
         let (what, place) = (what.to_owned(), self.place.clone());
-        move |error| StoreError::Store { doing, what, place, cause: words(&error) }
+        move |error| match doing {
+            "read" if unreadable::is_unreadable(&error) => StoreError::Unreadable { what, place, cause: words(&error) },
+            _ => StoreError::Store { doing, what, place, cause: words(&error) },
+        }
     }
 
     async fn get(&self, name: &str) -> object_store::Result<Bytes> {

@@ -5,9 +5,16 @@ use crate::check::{EntryFault, check_entry};
 use crate::entry::Entry;
 use crate::prune::{Keep, doomed};
 use crate::restorable::Restorable;
-use crate::set::{BackupSet, Wanted};
+use crate::set::{BackupSet, Plan, Wanted};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 use storage::{RealDisk, snapshot::SnapshotError};
+
+/// Increments in an object store that one regular check probes. Each takes two requests.
+const PROBED_INCREMENTS_MAX: usize = 3;
+/// An unreadable file is tried again after this time, which is before the next regular check.
+const UNREADABLE_RETRY: Duration = Duration::from_secs(20);
 
 /// An intact file on this machine.
 #[derive(Clone, Debug)]
@@ -30,32 +37,46 @@ impl Store {
         if in_place.is_none() {
             // An earlier attempt may have left a copy. If it cannot be removed, the download fails.
             let _ = tokio::fs::remove_file(&path).await;
-        }
-        if in_place.is_none() && !self.fetch_file(&entry.path(), &path).await? {
-            return Ok(Err(format!("{} is missing", entry.file)));
+            match self.fetch_file(&entry.path(), &path).await {
+                Ok(true) => {}
+                Ok(false) => return Ok(Err(format!("{} is missing", entry.file))),
+                Err(StoreError::Unreadable { what, cause, .. }) => return Ok(Err(self.note_unreadable(entry, &what, &cause))),
+                Err(error) => return Err(error),
+            }
         }
         let (file, expected) = (path.clone(), entry.clone());
         let checked = tokio::task::spawn_blocking(move || check_entry(&RealDisk, &file, &expected, None, None, |_| ())).await;
         let checked = checked.map_err(|error| StoreError::Disk { doing: "check", path: path.clone(), cause: error.into() })?;
+        if let Err(EntryFault::Snapshot(SnapshotError::Io { source, .. })) = &checked
+            && source.kind() == ErrorKind::PermissionDenied
+        {
+            return Ok(Err(self.note_unreadable(entry, &entry.file, &source.to_string())));
+        }
         // A failed read may succeed next time.
         let is_final = !matches!(checked, Err(EntryFault::Snapshot(SnapshotError::Io { .. })));
         let checked = checked.map_err(|fault| fault.to_string().replace(&path.display().to_string(), &entry.file));
         if is_final && let Some(known) = self.cache.lock().get_mut(&entry.name()) {
             known.verdict = Some(checked.as_ref().map(drop).map_err(String::clone));
+            known.read_at = Some(Instant::now());
         }
         Ok(checked.map(|found| LocalCopy { path, position: found.checked.header.position }))
     }
 
     /// Reads the files that lead to the newest record of one cluster's set, and notes their faults in it. A file that this store has
-    /// checked before is read again only if its size, time or ETag has changed.
+    /// checked before is read again only if its size, time or ETag has changed. Otherwise it is probed, in turn with the others.
     ///
     /// # Errors
     /// When the store or the disk refuses.
     pub async fn verify_newest(&self, set: &mut BackupSet) -> Result<(), StoreError> {
+        let probed_max = if self.directory.is_some() { usize::MAX } else { PROBED_INCREMENTS_MAX };
+        self.verify_plan(set, probed_max).await
+    }
+
+    async fn verify_plan(&self, set: &mut BackupSet, probed_max: usize) -> Result<(), StoreError> {
         while let Ok(plan) = set.usable_plan(Wanted::Newest) {
-            let mut is_intact = true;
+            let (probed, mut is_intact) = (self.due_for_probe(&plan, probed_max), true);
             for entry in plan.increments.iter().rev().chain([&plan.full]) {
-                is_intact &= self.verify(entry, set).await?;
+                is_intact &= self.verify(entry, set, probed.contains(&entry)).await?;
             }
             if is_intact {
                 break;
@@ -71,11 +92,11 @@ impl Store {
     pub async fn prunable(&self, set: &mut BackupSet, keep: Keep) -> Result<Vec<Entry>, StoreError> {
         let (fulls, mut intact) = (set.usable().fulls().rev().cloned().collect::<Vec<_>>(), 0);
         for full in &fulls {
-            if intact < keep.fulls.max(1) && self.verify(full, set).await? {
+            if intact < keep.fulls.max(1) && self.verify(full, set, true).await? {
                 intact += 1;
             }
         }
-        self.verify_newest(set).await?;
+        self.verify_plan(set, usize::MAX).await?;
         self.without_named(doomed(set, keep)).await
     }
 
@@ -93,9 +114,44 @@ impl Store {
         Ok(restorable.knowing(lasts.max().unwrap_or(0)))
     }
 
-    async fn verify(&self, entry: &Entry, set: &mut BackupSet) -> Result<bool, StoreError> {
+    /// The increments that were read longest ago, and always the full snapshot, which a lifecycle rule reaches first.
+    fn due_for_probe<'a>(&self, plan: &'a Plan, increments_max: usize) -> Vec<&'a Entry> {
+        let mut due: Vec<&Entry> = plan.increments.iter().collect();
+        let cache = self.cache.lock();
+        due.sort_by_cached_key(|entry| cache.get(&entry.name()).and_then(|known| known.read_at).unwrap_or_else(Instant::now));
+        due.truncate(increments_max);
+        due.push(&plan.full);
+        due
+    }
+
+    /// Whether a restore could still read an intact file and its manifest. Deleted ones are left to the next listing.
+    async fn probe_entry(&self, entry: &Entry) -> Result<Result<(), String>, StoreError> {
+        for path in [entry.name(), entry.path()] {
+            match self.probe(&path).await {
+                Ok(_) => {}
+                Err(StoreError::Unreadable { what, cause, .. }) => return Ok(Err(self.note_unreadable(entry, &what, &cause))),
+                Err(error) => return Err(error),
+            }
+        }
+        if let Some(known) = self.cache.lock().get_mut(&entry.name()) {
+            known.read_at = Some(Instant::now());
+        }
+        Ok(Ok(()))
+    }
+
+    /// Returns the fault, and remembers it so that no new increment builds on the file.
+    fn note_unreadable(&self, entry: &Entry, path: &str, cause: &str) -> String {
+        let why = format!("{path} cannot be read: {cause}");
+        if let Some(known) = self.cache.lock().get_mut(&entry.name()) {
+            (known.verdict, known.expires_at) = (Some(Err(why.clone())), Some(Instant::now() + UNREADABLE_RETRY));
+        }
+        why
+    }
+
+    async fn verify(&self, entry: &Entry, set: &mut BackupSet, is_probed: bool) -> Result<bool, StoreError> {
         let cached = self.cache.lock().get(&entry.name()).and_then(|known| known.verdict.clone());
         let verdict = match cached {
+            Some(Ok(())) if is_probed => self.probe_entry(entry).await?,
             Some(verdict) => verdict,
             None => {
                 let scratch = temporary_directory()?;
