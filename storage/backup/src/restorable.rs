@@ -1,7 +1,7 @@
 //! What can be restored. Health, drills, verification, restores, pruning and the dropping of root keys all ask here.
 
 use crate::entry::{Entry, position_in};
-use crate::set::{BackupSet, Plan, PlanError, Wanted, time};
+use crate::set::{ABANDONED_EXTENSION, BackupSet, Plan, PlanError, Wanted, time};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -96,7 +96,8 @@ impl BackupSet {
     }
 
     fn damaged_manifest_after(&self, point: (u32, u64)) -> Option<String> {
-        let (path, why) = self.bad.iter().find(|(path, _)| position_in(path).is_none_or(|position| position > point))?;
+        let mut manifests = self.bad.iter().filter(|(path, _)| !path.ends_with(ABANDONED_EXTENSION));
+        let (path, why) = manifests.find(|(path, _)| position_in(path).is_none_or(|position| position > point))?;
         Some(format!("{path} was changed or damaged, or is unreadable ({why}), and may describe the newest snapshot"))
     }
 

@@ -3,6 +3,9 @@
 use crate::entry::{CONTINUOUS_FOLDER, Entry, EntryKind};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Ends the name of a list of abandoned files.
+pub(crate) const ABANDONED_EXTENSION: &str = ".abandoned";
+
 /// The entries of a set.
 #[derive(Clone, Debug, Default)]
 pub struct BackupSet {

@@ -6,10 +6,11 @@
 //! ```
 
 use super::listing::Listing;
+use super::unreadable_list::UnreadableList;
 use super::verification::temporary_directory;
 use super::{Store, StoreError};
 use crate::entry::{CONTINUOUS_FOLDER, ENTRY_EXTENSION, Entry, position_in};
-use crate::set::{BackupSet, Plan};
+use crate::set::{ABANDONED_EXTENSION, BackupSet, Plan};
 use crate::signed;
 use object_store::ObjectMeta;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage_crypto::Signer;
 
-const EXTENSION: &str = ".abandoned";
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/abandoned files\n";
 const PATHS_PER_LIST: usize = 50_000;
 /// A path has about 100 bytes.
@@ -35,17 +35,24 @@ pub(super) struct AbandonedList {
 
 /// The abandoned files of a location.
 #[derive(Clone, Debug, Default)]
-pub struct Abandoned(Vec<Arc<AbandonedList>>);
+pub struct Abandoned {
+    lists: Vec<Arc<AbandonedList>>,
+    /// The newest of the lists that cannot be read.
+    pub(super) unreadable: Option<UnreadableList>,
+}
 
 impl Abandoned {
     /// Whether this file in one of a cluster's folders, or the file of this manifest, is abandoned.
     #[must_use]
     pub fn contains(&self, path: &str) -> bool {
-        self.0.iter().any(|list| path.split('/').nth(1) == Some(list.cluster.as_str()) && list.paths.contains(file_of(path)))
+        self.lists.iter().any(|list| path.split('/').nth(1) == Some(list.cluster.as_str()) && list.paths.contains(file_of(path)))
     }
 
     pub(super) fn remove_from(&self, snapshots: &mut BackupSet) {
-        for list in &self.0 {
+        for list in &self.lists {
+            if snapshots.entries.iter().any(|entry| entry.cluster == list.cluster) {
+                snapshots.bad.retain(|(path, _)| !list.paths.contains(file_of(path)));
+            }
             snapshots.entries.retain(|entry| entry.cluster != list.cluster || !list.paths.contains(&entry.file));
             snapshots.strays.retain(|path| !list.paths.contains(path));
         }
@@ -59,7 +66,7 @@ impl Store {
     /// When the store cannot be read.
     pub async fn abandoned(&self) -> Result<Abandoned, StoreError> {
         let files = self.list_snapshots().await?;
-        if !files.keys().any(|path| path.ends_with(EXTENSION)) {
+        if !files.keys().any(|path| path.ends_with(ABANDONED_EXTENSION)) {
             return Ok(Abandoned::default());
         }
         let snapshots = self.read_manifests(&files).await?;
@@ -70,13 +77,21 @@ impl Store {
     pub(super) async fn read_abandoned(&self, files: &Listing, snapshots: &BackupSet) -> Result<Abandoned, StoreError> {
         self.lists.lock().retain(|path, known| files.get(path) == Some(&known.0));
         let mut lists: Vec<Arc<AbandonedList>> = Vec::new();
+        let mut unreadable: Vec<UnreadableList> = Vec::new();
         for (path, version) in files {
-            if path.ends_with(EXTENSION) {
-                lists.extend(self.read_list(path, version).await?);
+            if !path.ends_with(ABANDONED_EXTENSION) {
+                continue;
+            }
+            match self.read_list(path, version).await {
+                Ok(list) => lists.extend(list),
+                Err(StoreError::Unreadable { what, cause, .. }) => {
+                    unreadable.push(UnreadableList { path: what, cause, written_ms: version.last_modified.timestamp_millis() });
+                }
+                Err(error) => return Err(error),
             }
         }
         lists.retain(|list| snapshots.entries.iter().all(|entry| entry.cluster != list.cluster || entry.signer == list.signer));
-        Ok(Abandoned(lists))
+        Ok(Abandoned { lists, unreadable: unreadable.into_iter().max_by_key(|list| list.written_ms) })
     }
 
     async fn read_list(&self, path: &str, version: &ObjectMeta) -> Result<Option<Arc<AbandonedList>>, StoreError> {
@@ -109,7 +124,8 @@ impl Store {
         for (part, paths) in paths.chunks(PATHS_PER_LIST).enumerate() {
             let (cluster, paths) = (cluster.to_owned(), paths.iter().cloned().collect());
             let list = AbandonedList { cluster, paths, signer: signer.public().to_string() };
-            self.write_object(&format!("{name}.{part}{EXTENSION}"), signed::sign(&list, SIGNED_CONTEXT, signer)).await?;
+            self.write_object(&format!("{name}.{part}{ABANDONED_EXTENSION}"), signed::sign(&list, SIGNED_CONTEXT, signer))
+                .await?;
         }
         Ok(())
     }

@@ -44,7 +44,8 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub async fn set(&self) -> Result<BackupSet, StoreError> {
-        Ok(self.snapshots().await?.0)
+        let (set, abandoned) = self.snapshots().await?;
+        Ok(self.without_doubtful(set, &abandoned))
     }
 
     /// The snapshots and the continuous backup.
@@ -85,7 +86,15 @@ impl Store {
         set.bad.extend(following.bad);
         set.strays.extend(following.strays);
         set.faults.extend(following.faults);
-        Ok(set)
+        Ok(self.without_doubtful(set, &abandoned))
+    }
+
+    fn without_doubtful(&self, mut set: BackupSet, abandoned: &Abandoned) -> BackupSet {
+        if let Some(list) = &abandoned.unreadable {
+            let cache = self.cache.lock();
+            list.apply(&mut set, |entry| cache.get(&entry.name()).map(|known| known.versions.0.last_modified.timestamp_millis()));
+        }
+        set
     }
 
     /// Whether an entry's manifest is still there.
@@ -113,7 +122,10 @@ impl Store {
         let (mut newest, mut counts) = (Listing::new(), BTreeMap::<_, usize>::new());
         for (path, object) in self.by_path(listed).into_iter().rev().filter(|(path, _)| !abandoned.contains(path)) {
             let (Some((folder, _)), Some((epoch, _))) = (path.rsplit_once('/'), position_in(&path)) else { continue };
-            let count = counts.entry((folder.to_owned(), epoch)).or_default();
+            // Files that may be abandoned must not displace the others.
+            let is_doubtful =
+                abandoned.unreadable.as_ref().is_some_and(|list| object.last_modified.timestamp_millis() < list.written_ms);
+            let count = counts.entry((folder.to_owned(), epoch, is_doubtful)).or_default();
             *count += 1;
             // Each file has a manifest.
             if *count <= 2 * CONTINUOUS_FILES_MAX {

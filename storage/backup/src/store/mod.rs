@@ -15,6 +15,7 @@ mod s3;
 #[cfg(test)]
 mod tests;
 mod unreadable;
+mod unreadable_list;
 mod verification;
 
 pub use abandoned::Abandoned;
