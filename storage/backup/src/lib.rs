@@ -38,5 +38,5 @@ pub use storage::{
 };
 pub use store::{Abandoned, CONTINUOUS_FILES_MAX, LocalCopy, ObjectVersion, Store, StoreError, without_credentials};
 pub use succession::{Revocation, Succession};
-pub use timelines::TimelineError;
+pub use timelines::{TimelineError, Timelines};
 pub use variables::{bare_value, is_of_a_service, is_store_variable};

@@ -60,6 +60,13 @@ pub struct Revocation {
     pub signer: String,
 }
 
+/// An epoch whose succession record or revocation cannot be read.
+pub(crate) struct UnreadableRecord {
+    pub(crate) epoch: u32,
+    pub(crate) may_be_revoked: bool,
+    pub(crate) error: StoreError,
+}
+
 impl Revocation {
     fn path(&self) -> String {
         format!("{}/{}{REVOKED_EXTENSION}", folder(&self.cluster), self.epoch)
@@ -90,8 +97,20 @@ impl Store {
     /// The intact succession records of a cluster from `from_epoch` on, newest first.
     ///
     /// # Errors
-    /// When the store cannot be read.
+    /// When the store cannot be read, or a record that may supersede the epoch `from_epoch`. Other unreadable records are skipped.
     pub async fn successions(&self, cluster: &str, from_epoch: u32) -> Result<Vec<Succession>, StoreError> {
+        let (records, unreadable) = self.read_successions(cluster, from_epoch).await?;
+        match unreadable.into_iter().find(|record| from_epoch > 0 && record.epoch > from_epoch && !record.may_be_revoked) {
+            Some(needed) => Err(needed.error),
+            None => Ok(records),
+        }
+    }
+
+    pub(crate) async fn read_successions(
+        &self,
+        cluster: &str,
+        from_epoch: u32,
+    ) -> Result<(Vec<Succession>, Vec<UnreadableRecord>), StoreError> {
         let (folder, mut names, mut records) = (folder(cluster), Vec::new(), Vec::new());
         let mut revoked: Vec<u32> = Vec::new();
         for (name, bytes) in self.list_folder(Some(&folder)).await? {
@@ -100,13 +119,28 @@ impl Store {
             names.extend(epoch.filter(|epoch| *epoch >= from_epoch && bytes <= BYTES_MAX).map(|epoch| (epoch, name)));
         }
         names.sort_unstable();
+        let mut unreadable = Vec::new();
         for (epoch, name) in names.into_iter().rev().take(RECORDS_MAX) {
-            let record = Succession::parse(&self.read_object(&format!("{folder}/{name}")).await?);
-            let Some(record) = record.filter(|record| record.epoch == epoch && record.cluster == cluster) else { continue };
-            let is_revoked = revoked.contains(&epoch) && self.has_revocation(&record.revocation()).await?;
-            records.push(Succession { is_revoked, ..record });
+            let may_be_revoked = revoked.contains(&epoch);
+            match self.read_succession(&format!("{folder}/{name}"), (cluster, epoch), may_be_revoked).await {
+                Ok(record) => records.extend(record),
+                Err(error @ StoreError::Unreadable { .. }) => unreadable.push(UnreadableRecord { epoch, may_be_revoked, error }),
+                Err(error) => return Err(error),
+            }
         }
-        Ok(records)
+        Ok((records, unreadable))
+    }
+
+    async fn read_succession(
+        &self,
+        path: &str,
+        (cluster, epoch): (&str, u32),
+        may_be_revoked: bool,
+    ) -> Result<Option<Succession>, StoreError> {
+        let record = Succession::parse(&self.read_object(path).await?);
+        let Some(record) = record.filter(|record| record.epoch == epoch && record.cluster == cluster) else { return Ok(None) };
+        let is_revoked = may_be_revoked && self.has_revocation(&record.revocation()).await?;
+        Ok(Some(Succession { is_revoked, ..record }))
     }
 
     /// Whether this revocation is stored, with an intact signature.

@@ -1,8 +1,9 @@
 //! Decides which timeline of a backup set is the live one.
 
-use crate::entry::Entry;
+use crate::entry::{Entry, position_in};
 use crate::set::BackupSet;
-use crate::succession::Succession;
+use crate::store::{Store, StoreError};
+use crate::succession::{Succession, UnreadableRecord};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A superseded cluster stops within seconds. One that saved for this much longer than its successor was never fenced, and may be in use.
@@ -17,6 +18,45 @@ pub enum TimelineError {
     /// The chosen one is not in the set.
     #[error("there is no snapshot of epoch {0}. Choose one of these: {1}")]
     Unknown(u32, String),
+    /// The newest one has a revocation that cannot be verified.
+    #[error("epoch {0} may have been revoked ({1}). Make that file readable, or choose one: {2}")]
+    MaybeRevoked(u32, String, String),
+}
+
+/// What a location says about one cluster's timelines. Restores, health and verification all choose their files through it.
+pub struct Timelines {
+    /// The intact succession records, newest first.
+    pub successions: Vec<Succession>,
+    unreadable: Vec<UnreadableRecord>,
+}
+
+impl Store {
+    /// Reads the succession records of a cluster.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub async fn timelines(&self, cluster: &str) -> Result<Timelines, StoreError> {
+        let (successions, unreadable) = self.read_successions(cluster, 0).await?;
+        Ok(Timelines { successions, unreadable })
+    }
+}
+
+impl Timelines {
+    /// Narrows the set of the cluster to the live timeline, or to the `chosen` one, and its ancestors.
+    ///
+    /// # Errors
+    /// When several timelines may be live, or the chosen one is unknown.
+    pub fn follow(&self, set: &BackupSet, chosen: Option<u32>) -> Result<BackupSet, TimelineError> {
+        let followed = set.follow(&self.successions, chosen)?;
+        let head = followed.entries.last().map(|entry| entry.epoch);
+        match self.unreadable.iter().find(|record| chosen.is_none() && record.may_be_revoked && Some(record.epoch) == head) {
+            Some(record) => {
+                let choices = choices(set.timelines(&self.successions).iter());
+                Err(TimelineError::MaybeRevoked(record.epoch, record.error.to_string(), choices))
+            }
+            None => Ok(followed),
+        }
+    }
 }
 
 /// What a set shows of one epoch.
@@ -29,11 +69,7 @@ struct Timeline<'a> {
 }
 
 impl BackupSet {
-    /// Narrows the set of one cluster to the live timeline, or to the `chosen` one, and its ancestors.
-    ///
-    /// # Errors
-    /// When several timelines may be live, or the chosen one is unknown.
-    pub fn follow(&self, successions: &[Succession], chosen: Option<u32>) -> Result<BackupSet, TimelineError> {
+    fn follow(&self, successions: &[Succession], chosen: Option<u32>) -> Result<BackupSet, TimelineError> {
         let mut followed = self.clone();
         if self.entries.is_empty() {
             return Ok(followed);
@@ -47,6 +83,10 @@ impl BackupSet {
             None => live(&timelines)?,
         };
         followed.entries.retain(|entry| head.includes(entry.epoch));
+        // A bad manifest of any other epoch may be all that shows the live timeline.
+        let is_revoked = |epoch: u32| timelines.iter().any(|timeline| timeline.epoch == epoch && timeline.is_revoked());
+        let may_matter = |epoch: u32| head.includes(epoch) || (chosen.is_none() && !is_revoked(epoch));
+        followed.bad.retain(|(path, _)| position_in(path).is_none_or(|(epoch, _)| may_matter(epoch)));
         Ok(followed)
     }
 
@@ -162,6 +202,26 @@ mod tests {
         let (entries, records) = ([saved(1, 1), saved(7, 2)], [Succession { is_revoked: true, ..child_of_first(7, &[1]) }]);
         assert_eq!(followed(&entries, &records, None), Ok(vec![1]));
         assert_eq!(followed(&entries, &records, Some(7)), Ok(vec![1, 7]));
+    }
+
+    #[test]
+    fn an_unreadable_record_needs_a_choice_only_if_it_may_be_revoked() {
+        let set = BackupSet::new(vec![saved(1, 1), saved(7, 2)]);
+        for may_be_revoked in [false, true] {
+            let unreadable = vec![UnreadableRecord { epoch: 7, may_be_revoked, error: StoreError::Missing(String::new()) }];
+            let timelines = Timelines { successions: Vec::new(), unreadable };
+            assert_eq!(timelines.follow(&set, None).is_err(), may_be_revoked);
+            assert!(timelines.follow(&set, Some(7)).is_ok());
+        }
+    }
+
+    #[test]
+    fn an_unreadable_manifest_of_a_later_epoch_matters_unless_that_is_ruled_out() {
+        let set = BackupSet { bad: vec![("7-2-ab.full.entry".into(), "archived".into())], ..BackupSet::new(vec![saved(1, 1)]) };
+        for (is_revoked, chosen, matters) in [(false, None, true), (true, None, false), (false, Some(1), false)] {
+            let records = [Succession { is_revoked, ..child_of_first(7, &[1]) }];
+            assert_eq!(set.follow(&records, chosen).unwrap().restorable().problem.is_some(), matters);
+        }
     }
 
     #[test]

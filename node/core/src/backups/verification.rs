@@ -152,17 +152,18 @@ impl Saving {
         let listed = store.set_from(&cluster, epoch, self.listed_from.load(Ordering::Relaxed)).await?;
         let pages = 1 + (listed.entries.iter().filter(|entry| !entry.is_continuous).count() / SNAPSHOTS_PER_PAGE) as u32;
         let all = self.own(listed);
-        let mut set = self.of_this_epoch(&all);
+        let timelines = store.timelines(&cluster).await?;
+        let followed = timelines.follow(&all, None);
+        let live = followed.as_ref().ok().filter(|followed| followed.entries.last().is_some_and(|entry| entry.epoch == epoch));
+        let mut set = self.of_this_epoch(live.unwrap_or(&all));
         store.verify_newest(&mut set).await?;
         let mut restorable = set.restorable().knowing(revision);
         let saved = set.entries.iter().map(|entry| entry.revision).fold(saved, u64::max);
         let has_lost = restorable.revision < saved;
-        let successions = store.successions(&cluster, 0).await?;
-        let newest = successions.iter().find(|record| !record.is_revoked).map_or(FOUNDING_EPOCH, |record| record.epoch);
+        let newest = timelines.successions.iter().find(|record| !record.is_revoked).map_or(FOUNDING_EPOCH, |record| record.epoch);
         if newest != epoch {
             self.place.timelines_changed.notify_one();
         }
-        let followed = all.follow(&successions, None);
         let problem = match followed.map(|followed| followed.entries.last().map(|entry| entry.epoch)) {
             _ if has_lost => Some(format!("the files up to record {saved} were saved, but are missing")),
             Ok(Some(other)) if other != epoch => {

@@ -102,9 +102,10 @@ pub(super) async fn list(
         });
     }
     own.require_keys(trusted.has_key);
-    let mut successions = store.successions(&cluster, 0).await.map_err(|error| error.to_string())?;
+    let timelines = store.timelines(&cluster).await.map_err(|error| error.to_string())?;
+    let followed = timelines.follow(&own, epoch).map_err(|error| format!("{}: {error}", store.place()))?;
+    let mut successions = timelines.successions;
     successions.retain(|record| record.signer == signer);
-    let followed = own.follow(&successions, epoch).map_err(|error| format!("{}: {error}", store.place()))?;
     let epochs = own.entries.iter().map(|entry| entry.epoch).chain(successions.iter().map(|record| record.epoch)).collect();
     Ok((followed, KnownTimelines { epochs, successions }))
 }

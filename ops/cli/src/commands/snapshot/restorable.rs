@@ -21,8 +21,8 @@ pub(super) async fn followed(
     cluster: &str,
     epoch: Option<u32>,
 ) -> Result<Result<BackupSet, String>, Failure> {
-    let successions = store.successions(cluster, 0).await.map_err(refused)?;
-    Ok(set.of_cluster(cluster).follow(&successions, epoch).map_err(|error| error.to_string()))
+    let timelines = store.timelines(cluster).await.map_err(refused)?;
+    Ok(timelines.follow(&set.of_cluster(cluster), epoch).map_err(|error| error.to_string()))
 }
 
 /// The clusters that have files in a set.
