@@ -1,7 +1,8 @@
 //! Follows the hash chain of the audit backup backwards, one file at a time. Health, `snapshot verify` and drills all judge by it.
 
 use super::file::{BYTES_MAX, BYTES_MIN, CopyFile, RECORDS_MAX, copy_key};
-use crate::store::{ObjectVersion, Store, StoreError};
+use crate::store::{Store, StoreError};
+use object_store::ObjectMeta;
 use std::collections::BTreeMap;
 use storage::journal::Block;
 use storage_crypto::Key;
@@ -25,7 +26,7 @@ pub enum AuditFault {
         record: u64,
         /// What is wrong with a file that should have it.
         why: Option<String>,
-        /// The listed files that are missing or damaged. Those of another history are not among them.
+        /// The listed files that are missing, unreadable or damaged. Those of another history are not among them.
         lost: Vec<CopyFile>,
     },
     /// The store refused.
@@ -41,7 +42,7 @@ pub struct ChainVerifier {
 }
 
 struct Verified {
-    version: ObjectVersion,
+    version: ObjectMeta,
     before: Position,
     after: Position,
 }
@@ -75,11 +76,13 @@ impl ChainVerifier {
         let (mut why, mut lost) = (None, Vec::new());
         for &file in candidates {
             let path = file.path(&self.cluster);
-            why = Some(match self.verify(store, file, to).await? {
-                Outcome::Intact(before) => return Ok(before),
-                Outcome::Missing => format!("{path} is missing"),
-                Outcome::Damaged(how) => format!("{path} was changed or damaged: {how}"),
-                Outcome::OtherHistory => {
+            why = Some(match self.verify(store, file, to).await {
+                Ok(Outcome::Intact(before)) => return Ok(before),
+                Ok(Outcome::Missing) => format!("{path} is missing"),
+                Ok(Outcome::Damaged(how)) => format!("{path} was changed or damaged: {how}"),
+                Err(StoreError::Unreadable { cause, .. }) => format!("{path} cannot be read: {cause}"),
+                Err(error) => return Err(error.into()),
+                Ok(Outcome::OtherHistory) => {
                     why.get_or_insert_with(|| format!("{path} belongs to another history, because its chain hash differs"));
                     continue;
                 }
@@ -101,15 +104,21 @@ impl ChainVerifier {
         let Some(key) = self.key.as_ref().map(Key::duplicate) else {
             return Ok(bad_size(file.bytes).unwrap_or(Outcome::Intact(Position { record: file.first - 1, ..to })));
         };
-        let Some(version) = store.object_version(&path).await? else { return Ok(Outcome::Missing) };
-        let known = self.verified.get(&file).filter(|known| known.version == version && known.after == to);
-        if let Some(outcome) = bad_size(version.bytes).or(known.map(|known| Outcome::Intact(known.before))) {
+        if let Some(known) = self.verified.get(&file)
+            && known.after == to
+            && let Ok(Some(version)) = store.probe(&path).await
+            && version == known.version
+        {
+            return Ok(Outcome::Intact(known.before));
+        }
+        let Some(version) = store.describe(&path).await? else { return Ok(Outcome::Missing) };
+        if let Some(outcome) = bad_size(version.size) {
             return Ok(outcome);
         }
         let contents = match store.read_object(&path).await {
             Ok(contents) => contents,
             // It may just have been merged.
-            Err(error) => return store.object_version(&path).await?.map_or(Ok(Outcome::Missing), |_| Err(error)),
+            Err(error) => return store.describe(&path).await?.map_or(Ok(Outcome::Missing), |_| Err(error)),
         };
         let outcome = tokio::task::spawn_blocking(move || follow(file, &key, &contents, to)).await;
         let outcome = outcome.map_err(|error| StoreError::Disk { doing: "check", path: path.into(), cause: error.into() })?;

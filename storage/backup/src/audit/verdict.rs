@@ -71,7 +71,7 @@ impl Store {
     /// # Errors
     /// When the store or the disk refuses.
     pub async fn verify_audit(&self, scope: AuditScope<'_>) -> Result<Option<AuditVerdict>, StoreError> {
-        let mut files = self.audit_files(&scope.cluster).await?;
+        let mut files = self.files_in_scope(scope).await?;
         if files.is_empty() {
             return Ok(None);
         }
@@ -91,7 +91,7 @@ impl Store {
                 at = before;
             } else if listed_again_at.replace(at) != Some(at) {
                 // A running cluster merges small files.
-                files = self.audit_files(&scope.cluster).await?;
+                files = self.files_in_scope(scope).await?;
             } else {
                 // A cluster that was restored without its audit log begins a new one.
                 let successions = self.successions(&hex::encode(&scope.cluster), 0).await?;
@@ -113,10 +113,24 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub async fn audit_files(&self, cluster: &[u8; 16]) -> Result<Vec<CopyFile>, StoreError> {
-        let objects = self.list_folder(Some(&folder(cluster, None))).await?;
-        let mut files: Vec<CopyFile> = objects.iter().filter_map(|(name, bytes)| CopyFile::parse(name, *bytes)).collect();
+        let mut files = self.all_audit_files(cluster).await?;
         let abandoned = self.abandoned().await?;
         files.retain(|file| !abandoned.contains(&file.path(cluster)));
+        Ok(files)
+    }
+
+    /// An abandoned history may have been restored since. With the key, the chain hash decides, as it does on a restored node.
+    async fn files_in_scope(&self, scope: AuditScope<'_>) -> Result<Vec<CopyFile>, StoreError> {
+        if scope.identity_key.is_some() {
+            self.all_audit_files(&scope.cluster).await
+        } else {
+            self.audit_files(&scope.cluster).await
+        }
+    }
+
+    async fn all_audit_files(&self, cluster: &[u8; 16]) -> Result<Vec<CopyFile>, StoreError> {
+        let objects = self.list_folder(Some(&folder(cluster, None))).await?;
+        let mut files: Vec<CopyFile> = objects.iter().filter_map(|(name, bytes)| CopyFile::parse(name, *bytes)).collect();
         files.sort_unstable();
         Ok(files)
     }
@@ -146,9 +160,11 @@ impl Store {
         for (_, name) in earlier.iter().rev().take(SEGMENTS_TRIED_MAX) {
             let scratch = temporary_directory()?;
             let (path, key) = (scratch.path().join("segment"), key.duplicate());
-            if self.fetch_file(name, &path).await?
-                && let Ok(Some(before)) = tokio::task::spawn_blocking(move || follow_segment(&path, &key, to)).await
-            {
+            let is_fetched = match self.fetch_file(name, &path).await {
+                Err(StoreError::Unreadable { .. }) => false,
+                fetched => fetched?,
+            };
+            if is_fetched && let Ok(Some(before)) = tokio::task::spawn_blocking(move || follow_segment(&path, &key, to)).await {
                 return Ok(Some(before));
             }
         }

@@ -105,7 +105,7 @@ impl Store {
         Ok(self.describe(&entry.name()).await?.is_some())
     }
 
-    pub(super) async fn describe(&self, path: &str) -> Result<Option<ObjectMeta>, StoreError> {
+    pub(crate) async fn describe(&self, path: &str) -> Result<Option<ObjectMeta>, StoreError> {
         match self.objects.head(&self.location(path)).await {
             Ok(found) => Ok(Some(found)),
             Err(object_store::Error::NotFound { .. }) => Ok(None),

@@ -1,5 +1,6 @@
 //! The leader verifies the audit backup a few files at a time, and replaces lost ones from its journal.
 
+use super::coverage::FILE_RECORDS;
 use crate::archive::{Archive, files_per_check};
 use crate::backups::AuditBackup;
 use std::time::Duration;
@@ -77,17 +78,27 @@ impl Archive {
         }
     }
 
-    /// Takes lost files off the listing, so that their records are uploaded again.
+    /// Takes unusable files off the listing, so that their records are uploaded again.
     async fn step_back(&self, store: &Store, pass: &mut Pass, to: Position) -> Result<Position, AuditFault> {
         let candidates =
             self.backup.uploaded.lock().await.as_ref().map(|listing| ChainVerifier::candidates(&listing.files, to.record));
-        let step = pass.verifier.step_back(store, &candidates.unwrap_or_default(), to).await;
+        let (candidates, epoch) = (candidates.unwrap_or_default(), self.engine.view().state.epoch());
+        let step = pass.verifier.step_back(store, &candidates, to).await;
         if let Err(fault @ AuditFault::Gap { lost, .. }) = &step
             && let Some(listing) = self.backup.uploaded.lock().await.as_mut()
-            && lost.iter().any(|file| listing.files.contains(file))
         {
-            tracing::warn!("{fault}; the records are copied again");
+            let listed = listing.files.len();
+            listing.unusable.extend(listing.files.iter().filter(|file| lost.contains(file)));
             listing.files.retain(|file| !lost.contains(file));
+            // An earlier epoch can have two histories, and names do not show which one was restored. The preceding files are
+            // probably of the other one too, so one upload replaces them all.
+            let preceding = to.record.saturating_sub(FILE_RECORDS)..=to.record;
+            for other in candidates.iter().filter(|file| file.epoch != epoch && !lost.contains(file)) {
+                listing.files.retain(|file| file != other && (file.epoch != other.epoch || !preceding.contains(&file.first)));
+            }
+            if listing.files.len() < listed {
+                tracing::warn!("{fault}; the records are copied again");
+            }
         }
         step
     }

@@ -19,6 +19,8 @@ pub(super) struct RecentFiles {
     pub(super) files: Vec<CopyFile>,
     /// Their names must not be used again.
     pub(super) abandoned: Abandoned,
+    /// Files that a check found unusable. Their replacements get other names, because the store may forbid overwriting.
+    pub(super) unusable: Vec<CopyFile>,
 }
 
 impl RecentFiles {
@@ -28,14 +30,14 @@ impl RecentFiles {
         let (folder, mut window) = (folder(cluster, None), WINDOW_RECORDS);
         let page = store.list_from(&folder, "", PAGE).await?;
         if page.len() < PAGE {
-            return Ok(RecentFiles { at, from: 0, files: parse(&page, cluster, &abandoned), abandoned });
+            return Ok(RecentFiles { at, from: 0, files: parse(&page, cluster, &abandoned), abandoned, unusable: Vec::new() });
         }
         loop {
             let start = revision.saturating_sub(window);
             let files = parse(&store.list_from(&folder, &format!("{start:020}"), usize::MAX).await?, cluster, &abandoned);
             let from = if start == 0 { Some(0) } else { files.iter().find(|file| file.epoch == epoch).map(|file| file.first) };
             if let Some(from) = from {
-                return Ok(RecentFiles { at, from, files, abandoned });
+                return Ok(RecentFiles { at, from, files, abandoned, unusable: Vec::new() });
             }
             window = window.saturating_mul(4);
         }

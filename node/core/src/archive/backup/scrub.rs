@@ -45,8 +45,9 @@ impl Archive {
                 Err(fault) => {
                     let AuditFault::Gap { lost, .. } = &fault else { return Err(fault) };
                     tracing::warn!("{fault}; the records are copied again");
-                    files.retain(|file| !lost.contains(file));
+                    let lost = lost.clone();
                     let written = self.copy_again(&store, &files, record).await.ok_or(fault)?;
+                    files.retain(|file| !lost.contains(file));
                     files.insert(files.partition_point(|file| *file < written), written);
                 }
             }

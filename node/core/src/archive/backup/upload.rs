@@ -126,7 +126,11 @@ impl Archive {
         };
         let (journal, first) = (self.engine.journal.clone(), replaces.first().map_or(next, |file| file.first));
         let (abandoned, epoch, id) = (listing.abandoned.clone(), lineage.epoch, *cluster);
-        let is_taken = move |first, last| abandoned.contains(&CopyFile { first, last, epoch, node: None, bytes: 0 }.path(&id));
+        let unusable = listing.unusable.clone();
+        let is_taken = move |first, last| {
+            let path = CopyFile { first, last, epoch, node: None, bytes: 0 }.path(&id);
+            abandoned.contains(&path) || unusable.iter().any(|file| file.path(&id) == path)
+        };
         let block = raft::offload(move || read_with_free_name(&journal, first, next..end, is_taken)).await;
         let Some(block) = block.map_err(|error| error.to_string())?.map_err(|error| error.to_string())? else {
             *uploaded = Some(listing);
@@ -152,7 +156,7 @@ impl Archive {
     }
 }
 
-/// As [`read_block`], but a record longer or shorter while the file would replace an abandoned one. `None` if that takes more records.
+/// As [`read_block`], but a record longer or shorter while the file would replace another one. `None` if that takes more records.
 pub(super) fn read_with_free_name(
     journal: &Journal,
     mut first: u64,
