@@ -88,7 +88,12 @@ impl Archive {
             && let Some(listing) = self.backup.uploaded.lock().await.as_mut()
         {
             let listed = listing.files.len();
-            listing.unusable.extend(listing.files.iter().filter(|file| lost.contains(file)));
+            for file in lost {
+                let path = file.path(&self.engine.sealing.cluster());
+                if !matches!(store.object_version(&path).await, Ok(None)) {
+                    listing.unusable.push(*file);
+                }
+            }
             listing.files.retain(|file| !lost.contains(file));
             // An earlier epoch can have two histories, and names do not show which one was restored. The preceding files are
             // probably of the other one too, so one upload replaces them all.
