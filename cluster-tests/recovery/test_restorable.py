@@ -2,14 +2,16 @@
 
 import io
 import json
+import os
+import re
 import ssl
 import tarfile
 import threading
 import urllib.request
-from unittest import skipUnless
+from unittest import mock, skipUnless
 
 from support import Case, damage, until
-from testkit import IS_DRILL
+from testkit import IS_DRILL, buckets
 
 
 class Restorable(Case):
@@ -110,6 +112,47 @@ class Restorable(Case):
         for length in [0, 1, 20, 600, len(saved) // 3]:
             file.write_bytes(saved[:length])
             self.assertEqual(self.live.attempt("snapshot", "verify", file).returncode, 8, length)
+
+
+class UnreadableFiles(Case):
+    def test_needed_ones_are_replaced_and_old_ones_stop_no_restore(self):
+        store = buckets.FakeGoogleStorage()
+        self.addCleanup(store.remove)
+        store.start()
+        self.location, self.variables = store.location, store.variables
+        self.enterContext(mock.patch.dict(os.environ, self.variables))
+        live = self.cluster("backup.continuous_every_ms=100")
+        live.settled(saved=live.put("app/key", "value"))
+        self.assertNotIn("cannot be read", live.alerts())
+        with store.lock:
+            store.objects["holdfast/old.0.abandoned"] = 0, b"a list"
+            old = {name: found for name, found in store.objects.items() if name.endswith((".full", ".records", ".abandoned"))}
+            store.refuses = lambda method, name: method == "GET" and name in old
+        until("an alert names the file", lambda: live.restorable() and ".full cannot be read" in live.alerts())
+        live.settled(saved=live.put("app/other", "value"))
+        verify = ["snapshot", "verify", self.location, f"--seal-file={live.seal}/seal.json", "-o", "json"]
+        until(
+            "the audit files are replaced",
+            lambda: live.restorable() and not json.loads(live.attempt(*verify).stdout)["restorable"]["problem"],
+        )
+        self.assertEqual(self.restore(live, "--test-copy").get("app/key"), "value")
+        self.assertEqual([name for name, found in old.items() if store.objects.get(name, found) != found], [])
+
+
+@skipUnless(IS_DRILL, "the phase `drills` runs it")
+class AbandonedHistory(Case):
+    def test_a_cluster_restored_from_it_has_a_backup_that_verifies(self):
+        live = self.cluster("backup.continuous_every_ms=100", "journal.copy_every_ms=200")
+        disks = self.clone(live)
+        live.settled(saved=live.put("app/key", "abandoned"))
+        live.stop()
+        self.revert(live, disks)
+        live.settled(saved=max(live.put("app/key", f"other {number}") for number in range(10)))
+        (aside,) = set(re.findall(r"restored from (\S+/abandoned/\w+)", live.alerts()))
+        live.stop()
+        restored = self.restore(live, location=aside)
+        restored.settled(saved=restored.put("app/other", "value"))
+        restored.run("snapshot", "verify", self.backups, f"--seal-file={live.seal}/seal.json")
 
 
 @skipUnless(IS_DRILL, "the phase `drills` runs it")
