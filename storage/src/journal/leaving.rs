@@ -74,6 +74,17 @@ impl Journal {
     /// # Errors
     /// When the segment is not one of the older ones or is damaged, or the disk refuses.
     pub fn copy_out(&self, segment: u64, identity: &[u8], to: &Path) -> Result<CopiedSegment, JournalError> {
+        let (copied, copy) = self.copy_to_memory(segment, identity)?;
+        let written = self.0.shared().disk.create_new(to).and_then(|file| file.write_all_at(&copy, 0));
+        written.map_err(SegmentError::io("writing", to))?;
+        Ok(copied)
+    }
+
+    /// As [`copy_out`](Journal::copy_out), but returns the copy. This works on a full disk.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn copy_to_memory(&self, segment: u64, identity: &[u8]) -> Result<(CopiedSegment, Vec<u8>), JournalError> {
         self.check(segment)?;
         let spans = self.spans();
         let at = spans.iter().position(|span| span.segment == segment);
@@ -88,11 +99,9 @@ impl Journal {
         copy.extend_from_slice(&segment.to_be_bytes());
         copy.extend_from_slice(&u32::try_from(identity.len()).expect("an identity is a short file").to_be_bytes());
         copy.extend_from_slice(MAGIC);
-        let written = disk.create_new(to).and_then(|file| file.write_all_at(&copy, 0));
-        written.map_err(SegmentError::io("writing", to))?;
         let digest = *blake3::hash(&copy).as_bytes();
         let (first_seq, next_seq, chain) = (span.first_seq, next.first_seq, next.chain_before);
-        Ok(CopiedSegment { first_seq, next_seq, chain, digest, bytes: copy.len() as u64 })
+        Ok((CopiedSegment { first_seq, next_seq, chain, digest, bytes: copy.len() as u64 }, copy))
     }
 
     /// Removes the oldest segment, if it ends before record `seq` and is not the one being written; whether it did. Whoever asks for it has
