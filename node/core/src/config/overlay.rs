@@ -137,7 +137,11 @@ fn every_key() -> Table {
         login: LoginConfig::default(),
         outgoing: OutgoingConfig { ca: Some(text().into()), proxy: Some(text()), no_proxy: Some(text()) },
         backup: BackupConfig { to: Some(text()), continuous_every_ms: Some(0), ..BackupConfig::default() },
-        journal: JournalConfig::default(),
+        journal: JournalConfig {
+            archive_on_low_space: Some(false),
+            stream_directory: Some(text().into()),
+            ..JournalConfig::default()
+        },
         checkpoints: CheckpointsConfig { every_ms: 0, to: Some(text()), webhook: Some(text()), witnesses: Some(text().into()) },
         scrub: ScrubConfig::default(),
         vault: VaultConfig::default(),
@@ -147,11 +151,7 @@ fn every_key() -> Table {
     };
     let mut keys = Table::try_from(&config).expect("settings are plain tables, texts and numbers");
     // What is as it is by default stands in no file; here it is shown all the same.
-    for (name, section) in [
-        ("journal", Table::try_from(JournalConfig { stream_directory: Some(text().into()), ..JournalConfig::default() })),
-        ("vault", Table::try_from(VaultConfig::default())),
-        ("ui", Table::try_from(UiConfig::default())),
-    ] {
+    for (name, section) in [("vault", Table::try_from(VaultConfig::default())), ("ui", Table::try_from(UiConfig::default()))] {
         keys.insert(name.to_owned(), Value::Table(section.expect("settings are plain tables, texts and numbers")));
     }
     if let Some(Value::Table(http)) = keys.get_mut("http") {
