@@ -107,7 +107,7 @@ pub(super) fn open_door(
     });
     let (place, files) =
         (Arc::new(Place::of_node(config, ambient.clock.clone())), (ambient.disk.clone(), config.node.data.clone()));
-    let archive = Archive::new(engine.clone(), place, files, local.identity_key.duplicate(), config.journal.clone());
+    let archive = Archive::new(engine.clone(), place, files, local.identity_key.duplicate(), config);
     Arc::new(ServiceContext {
         archive: Arc::new(archive),
         mending: Arc::new(ValueRepair {

@@ -4,13 +4,17 @@
 //! file against the log and against its own records before it removes them ([`moving`]). Whoever asks for older records gets them from
 //! the store ([`reading`], [`search`]). A file that is missing or changed is reported ([`check`]), and its records are read from
 //! the audit backup instead.
+//!
+//! Any node that is low on disk space uploads segments itself, whatever their age ([`space`]).
 
 pub(crate) mod backup;
 mod baseline;
 mod check;
+mod commit;
 mod moving;
 mod reading;
 mod search;
+mod space;
 
 pub use backup::{BRANCH_HEAD, BackupStatus, BranchReader, UnrestoredSearch, keep_copying, keep_scrubbing};
 pub use baseline::{Baseline, BaselineError, BaselineId};
@@ -18,9 +22,10 @@ pub use check::keep_checking;
 pub use moving::keep_moving;
 pub use reading::Reader;
 pub use search::PastSearch;
+pub use space::resume_bytes;
 
 use crate::backups::{BackupError, Place};
-use crate::config::JournalConfig;
+use crate::config::{Config, JournalConfig};
 use crate::engine::Engine;
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::ids::Revision;
@@ -48,6 +53,7 @@ pub struct Archive {
     /// Opens what any member has sealed.
     identity_key: Key,
     config: JournalConfig,
+    segment_bytes: u64,
     backup: backup::Backup,
     readers: Arc<Semaphore>,
     copies: AtomicU64,
@@ -101,7 +107,7 @@ impl Archive {
         place: Arc<Place>,
         (disk, data): (Arc<dyn Disk>, PathBuf),
         identity_key: Key,
-        config: JournalConfig,
+        config: &Config,
     ) -> Archive {
         let (readers, copies, trouble) = (Arc::new(Semaphore::new(READERS_MAX)), AtomicU64::new(0), Mutex::default());
         Archive {
@@ -110,7 +116,8 @@ impl Archive {
             disk,
             data,
             identity_key,
-            config,
+            config: config.journal.clone(),
+            segment_bytes: config.storage.segment_bytes,
             backup: backup::Backup::default(),
             readers,
             copies,
@@ -153,6 +160,10 @@ impl Archive {
     /// Why old records do not leave, where they should.
     pub fn trouble(&self) -> Option<String> {
         self.trouble.lock().clone()
+    }
+
+    fn leads(&self) -> bool {
+        self.engine.backup.replica.leads()
     }
 
     /// The file of the store that holds a record, as the log names it.

@@ -1,14 +1,13 @@
-//! The work that moves old records: the leader brings them to the store, and every node lets go of its own once it has seen them there.
+//! The work that moves old records: the leader, or a node that is low on space, uploads them. Every node deletes its own once
+//! it has verified the copy.
 
+use super::commit::{describe_segment, read_stamp};
 use super::{Archive, Unreached};
 use crate::backups::AuditBackup;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::archive::{ArchiveUpkeep, ArchivedSegment};
-use node_domain::command::Upkeep;
+use node_domain::State;
+use node_domain::areas::archive::ArchivedSegment;
 use node_domain::ids::{Revision, Stamp};
 use node_domain::operation::{ARCHIVE_LEVEL, MAINTENANCE_LEVEL};
-use node_domain::{Command, State};
-use proto_record::leaf::Leaf;
 use proto_time::Backoff;
 use raft::Replica;
 use std::ops::Range;
@@ -23,8 +22,8 @@ const LOOK: Duration = Duration::from_secs(2);
 /// How long to wait between two segments: others read and write as well.
 const PAUSE: Duration = Duration::from_millis(20);
 const RETRY: Backoff = Backoff::from_millis(10_000, 3_600_000);
-/// How long the log may take to hear of a segment.
-const TELLING: Duration = Duration::from_secs(30);
+/// How long archiving waits for the audit backup.
+const COPY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a removal first waits for running counts. It doubles after each timeout, so that overlapping counts cannot stop archiving.
 const PIN_WAIT: Duration = Duration::from_secs(1);
 
@@ -37,14 +36,16 @@ struct Mover {
     /// Up to this record the store was seen to hold what this node has.
     compared: u64,
     pin_wait: Duration,
+    /// Records before this one leave for lack of space, whatever their age and retention. 0 if there is enough space.
+    excess_end: u64,
 }
 
-/// Moves what is old, for as long as the node runs. Without a time after which records leave, or without a store, nothing ever does.
+/// Moves what is old, for as long as the node runs. Returns at once unless archiving is configured.
 pub async fn keep_moving(archive: Arc<Archive>, replica: Replica) {
-    if !archive.is_wanted() || !archive.has_place() {
+    if !archive.config.archives() || !archive.has_place() {
         return;
     }
-    let mut mover = Mover { archive, replica, next: None, compared: 0, pin_wait: PIN_WAIT };
+    let mut mover = Mover { archive, replica, next: None, compared: 0, pin_wait: PIN_WAIT, excess_end: 0 };
     let mut backoff = RETRY;
     loop {
         let moved = mover.work().await;
@@ -56,7 +57,8 @@ pub async fn keep_moving(archive: Arc<Archive>, replica: Replica) {
                 (Some(why), backoff.next_delay())
             }
         };
-        if trouble.is_none() {
+        // A disk that is filling up cannot wait an hour for the next attempt.
+        if trouble.is_none() || mover.excess_end > 0 {
             backoff = RETRY;
         }
         *mover.archive.trouble.lock() = trouble;
@@ -72,22 +74,27 @@ impl Mover {
             return Ok(false);
         }
         metrics::gauge!("holdfast_journal_archived_seq").set(view.state.areas().archive.newest().0 as f64);
-        if self.replica.leads()
+        self.excess_end = self.archive.excess_end().await;
+        let is_low = self.excess_end > 0;
+        if is_low && self.let_go(&view.state).await? {
+            return Ok(true);
+        }
+        if (self.replica.leads() || (is_low && self.replica.leader().is_some()))
             && self.archive.engine.check_live().is_ok()
             && let Some((span, stamp)) = self.due(&view.state).await?
         {
             self.store(&span, stamp).await?;
             return Ok(true);
         }
-        self.let_go(&view.state).await
+        Ok(!is_low && self.let_go(&view.state).await?)
     }
 
     /// Whether a record leaves, by the time of the log: one that idles has no new records either.
     fn is_old(&self, stamp: Stamp, state: &State) -> bool {
-        stamp.plus_ms(self.archive.config.keep_ms) <= state.stamp()
+        self.archive.is_wanted() && stamp.plus_ms(self.archive.config.keep_ms) <= state.stamp()
     }
 
-    /// The segment that comes next in the archive, with the stamp of its last record, once that is old enough.
+    /// The segment that comes next in the archive, with the stamp of its last record, once it is old enough or its space is needed.
     async fn due(&mut self, state: &State) -> Result<Option<(JournalSpan, Stamp)>, String> {
         let (journal, newest) = (self.archive.engine.journal.clone(), state.areas().archive.newest().0);
         let span = journal.spans().into_iter().find(|span| span.next_seq.is_some_and(|next| next > newest + 1));
@@ -95,18 +102,11 @@ impl Mover {
         let last = next - 1;
         let stamp = match self.next.filter(|(known, _)| *known == last) {
             Some((_, stamp)) => stamp,
-            None => {
-                offloaded(move || {
-                    let records = journal.read(last, 1, 0)?;
-                    let leaf = records.first().and_then(|record| Leaf::decode(&record.leaf).ok());
-                    leaf.map(|leaf| Stamp(leaf.stamp_us))
-                        .ok_or(JournalError::NotKept { seq: last, first_seq: journal.first_seq() })
-                })
-                .await?
-            }
+            None => offloaded(move || read_stamp(&journal, last)).await?,
         };
         self.next = Some((last, stamp));
-        let is_due = self.is_old(stamp, state) && !self.is_retained(span.first_seq..next, state).await?;
+        let is_due = next <= self.excess_end
+            || (self.replica.leads() && self.is_old(stamp, state) && !self.is_retained(span.first_seq..next, state).await?);
         Ok(is_due.then_some((span, stamp)))
     }
 
@@ -138,37 +138,36 @@ impl Mover {
     /// Brings a segment to the store, and says so once it was read back from there.
     async fn store(&self, span: &JournalSpan, stamp: Stamp) -> Result<(), String> {
         let (archive, number) = (&self.archive, span.segment);
+        archive.check_location().await?;
         let (scratch, journal) = (archive.scratch(), archive.engine.journal.clone());
         let identity = Identity::sealed(&*archive.disk, &archive.data).map_err(text)?;
         let to = scratch.0.clone();
         let copied = offloaded(move || journal.copy_out(number, &identity, &to)).await?;
-        let segment = ArchivedSegment {
-            first: Revision(copied.first_seq),
-            last: Revision(copied.next_seq - 1),
-            chain: copied.chain,
-            stamp,
-            digest: copied.digest,
-            bytes: copied.bytes,
-        };
-        archive.engine.view().state.check_archivable(&segment).map_err(text)?;
+        let (segment, view) = (describe_segment(&copied, stamp), archive.engine.view());
+        if view.state.areas().archive.newest() >= segment.last {
+            // Another node was faster.
+            return Ok(());
+        }
+        view.state.check_archivable(&segment).map_err(text)?;
+        drop(view);
         let store = archive.place.store().await.map_err(text)?;
-        store.put_file(&scratch.0, &segment.file()).await.map_err(text)?;
+        // An earlier attempt may have uploaded it, and an immutable store refuses a second upload.
+        if archive.fetch(segment).await.is_err() {
+            store.put_file(&scratch.0, &segment.file()).await.map_err(text)?;
+        }
         drop(scratch);
         // As everybody else will read it.
         archive.open(segment).await.map_err(text)?;
-        // The audit backup can get these records only while they are on the nodes. It reports its own failures.
-        let _ = tokio::time::timeout(TELLING, archive.copy_new(segment.last.0)).await;
-        let upkeep = Upkeep::Area(AreaUpkeep::Archive(ArchiveUpkeep::Stored(segment)));
-        let told = archive.engine.submit_own("archive", Command::Upkeep(Box::new(upkeep)), TELLING).await;
-        // Where nobody knows whether it was told, the next look at the state does.
-        told.map_err(text)?.0.answer.map_err(text)?;
-        tracing::info!(
-            first = segment.first.0,
-            last = segment.last.0,
-            file = segment.file(),
-            "old audit records were archived to the backup store"
-        );
-        Ok(())
+        self.back_up(segment.last.0).await;
+        // If the outcome is unknown, the next look at the state shows it.
+        archive.commit(segment).await.map_err(text)?
+    }
+
+    /// The audit backup can get records only while they are on the leader. It reports its own failures.
+    async fn back_up(&self, through: u64) {
+        if self.replica.leads() {
+            let _ = tokio::time::timeout(COPY_TIMEOUT, self.archive.copy_new(through)).await;
+        }
     }
 
     /// Lets go of the oldest segment here, once all of its records are old and lie in the store as they lie here; whether it did.
@@ -176,9 +175,10 @@ impl Mover {
         let (journal, index) = (self.archive.engine.journal.clone(), self.archive.engine.index.clone());
         let span = journal.spans().into_iter().next();
         let Some((first, next)) = span.and_then(|span| Some((span.first_seq, span.next_seq?))) else { return Ok(false) };
-        let mut at = first;
+        let (mut at, is_excess) = (first, next <= self.excess_end);
         while at < next {
-            let segment = state.areas().archive.holding(Revision(at)).filter(|segment| self.is_old(segment.stamp, state));
+            let segment =
+                state.areas().archive.holding(Revision(at)).filter(|segment| is_excess || self.is_old(segment.stamp, state));
             let Some(segment) = segment else { return Ok(false) };
             if segment.last.0 > self.compared {
                 self.compare(*segment).await?;
@@ -189,8 +189,12 @@ impl Mover {
         // The state must first know who has read what in these records.
         let is_summarized =
             state.members().level() < MAINTENANCE_LEVEL || state.areas().exposures.progress().through.0 + 1 >= next;
-        if !is_summarized || self.is_retained(first..next, state).await? {
+        if !is_summarized || (!is_excess && self.is_retained(first..next, state).await?) {
             return Ok(false);
+        }
+        if is_excess {
+            // A follower may have archived them.
+            self.back_up(next.saturating_sub(1)).await;
         }
         let Some(removal) = self.archive.engine.journal_pins.lock_for_removal(self.pin_wait).await else {
             tracing::info!(first, "archived audit records stay on this node's disk until running queries have finished");
