@@ -24,6 +24,11 @@ pub(super) struct Attempt {
     accessor: Option<String>,
 }
 
+/// Whether a restore or recovery has made this data directory a test copy.
+pub(crate) fn is_test_copy(data: &Path) -> bool {
+    Attempt::read(data).is_some_and(|attempt| attempt.is_test_copy)
+}
+
 impl Attempt {
     /// Notes the plan, before it is carried out.
     pub(super) fn write(

@@ -20,6 +20,7 @@ mod rejoin;
 mod survivor;
 mod values;
 
+pub(crate) use attempt::is_test_copy;
 pub use audit_history::AuditHistory;
 pub use branch::export_branch;
 pub use catch_up::BackupSurvey;
