@@ -30,6 +30,7 @@ use node_core::members::standby::Standbys;
 use node_core::network;
 use node_core::opening::rescue::Rescue;
 use node_core::opening::{Local, Opened, open_local, open_stores};
+use node_core::paused_archiver::PausedArchiver;
 use node_core::repair::peers::RepairPeers;
 use node_core::restore::{promote, undo_promotion};
 use node_core::seal::desk::read_seal;
@@ -320,6 +321,12 @@ impl Node {
         let Writers { wal, journal, materializer, .. } = &self.writers;
         let stores = [wal.failed(), journal.failed(), materializer.watch_failure().borrow().clone()];
         stores.iter().flatten().map(String::as_str).chain([reason]).any(crate::disk_full::is_cause_of)
+    }
+
+    /// What frees space while it is paused, unless it must not write to the backup location.
+    pub(crate) fn archiver(&self, config: &Config, ambient: &Ambient) -> Option<PausedArchiver> {
+        let is_barred = self.published.view().state.recovery().is_test_copy() || self.digests.came_apart();
+        PausedArchiver::new(config, ambient, self.writers.journal.clone()).filter(|_| !is_barred)
     }
 
     /// The keys to start it again with.

@@ -209,7 +209,7 @@ impl DevCluster {
             tracing::error!(reason = failure.as_deref(), "{message}");
             say(&message);
             let DevCluster { directory, port, nodes, .. } = self;
-            if !pause(nodes, &mut disk, &mut stop).await? {
+            if !pause(None, nodes, &mut disk, &mut stop).await? {
                 return Ok(());
             }
             self = tokio::select! {

@@ -2,7 +2,9 @@
 //!
 //! The stores accept no write after a failed one, so a node resumes by opening them again, as it does at a start.
 
+use node_core::archive::resume_bytes;
 use node_core::config::Config;
+use node_core::paused_archiver::PausedArchiver;
 use proto_time::Backoff;
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
@@ -14,10 +16,8 @@ use tokio::time::Instant;
 
 /// A disk with fewer free bytes is full.
 const FULL_BYTES: u64 = 1 << 20;
-/// Segments that a node creates soon after it resumes: the current and the next one, of both the log and the journal.
-const SEGMENTS: u64 = 4;
-/// Space for the databases, in addition to the segments.
-const DATABASE_BYTES: u64 = 8 << 20;
+/// Time between two attempts to archive, unless the first has freed space.
+const ARCHIVE_RETRY: Duration = Duration::from_secs(3);
 /// Time between two checks of the free space.
 const CHECK: Duration = Duration::from_millis(500);
 /// A node that pauses again within the longest delay needs more space than was free, so it waits longer each time.
@@ -33,7 +33,7 @@ pub(crate) struct DiskSpace {
 
 impl DiskSpace {
     pub(crate) fn of(config: &Config) -> DiskSpace {
-        let needed_bytes = SEGMENTS * config.storage.segment_bytes + DATABASE_BYTES;
+        let needed_bytes = resume_bytes(config.storage.segment_bytes);
         DiskSpace { directory: config.node.data.clone(), needed_bytes, backoff: RESUME, resumed: None }
     }
 
@@ -54,8 +54,23 @@ impl DiskSpace {
         format!("paused: No space left on device for {directory}. It resumes by itself when {mebibytes} MiB are free")
     }
 
-    /// Waits until the node has enough space to resume.
-    pub(crate) async fn wait_for_space(&mut self) {
+    /// Waits until the node has enough space to resume. Meanwhile `archiver` frees some, but a store that hangs delays nothing.
+    pub(crate) async fn wait_for_space(&mut self, archiver: Option<PausedArchiver>) {
+        // More than is needed, so that the node does not pause again at once.
+        let (directory, wanted_bytes) = (self.directory.clone(), 2 * self.needed_bytes);
+        let archiving = Box::pin(async move {
+            match &archiver {
+                Some(archiver) => free_space(archiver, &directory, wanted_bytes).await,
+                None => std::future::pending().await,
+            }
+        });
+        tokio::select! {
+            () = archiving => {}
+            () = self.poll_space() => {}
+        }
+    }
+
+    async fn poll_space(&mut self) {
         if self.resumed.is_none_or(|resumed| resumed.elapsed() >= RESUME.max()) {
             self.backoff = RESUME;
         }
@@ -67,6 +82,33 @@ impl DiskSpace {
                 return;
             }
             tokio::time::sleep(CHECK).await;
+        }
+    }
+}
+
+/// How the operator of a paused node gets it running again.
+pub(crate) fn advice(config: &Config) -> &'static str {
+    if PausedArchiver::is_enabled(config) {
+        "It tries to move old audit records to backup.to; if that fails, enlarge the volume"
+    } else {
+        "Enlarge the volume, or let it archive audit records: set journal.archive_on_low_space = true, with backup.to on other \
+         storage, and restart it"
+    }
+}
+
+/// Archives records whenever fewer than `bytes` are free. Never ends.
+async fn free_space(archiver: &PausedArchiver, directory: &Path, bytes: u64) {
+    let mut reported = None;
+    loop {
+        let directory = directory.to_owned();
+        if raft::offload(move || has_space(&directory, bytes)).await.unwrap_or(true) {
+            tokio::time::sleep(ARCHIVE_RETRY).await;
+        } else if let Err(why) = archiver.archive_oldest().await {
+            if reported.as_ref() != Some(&why) {
+                tracing::warn!("this paused node cannot free more space by archiving: {why}");
+            }
+            reported = Some(why);
+            tokio::time::sleep(ARCHIVE_RETRY).await;
         }
     }
 }

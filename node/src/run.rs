@@ -15,6 +15,7 @@ use node_core::config::Config;
 use node_core::failover::Restart;
 use node_core::fencing::{Marker, wait_until_unfenced};
 use node_core::network;
+use node_core::paused_archiver::PausedArchiver;
 use node_core::seal::unsealing::{Hindrance, by_key_file};
 use node_core::seal::{SealDesk, Unsealed};
 use node_core::status::Refused;
@@ -149,7 +150,7 @@ async fn serve_phases(
                 again = Some(node.unsealed());
                 announce_pause(&config, &reason, (&disk, &health.board), &say);
                 sealed = sealed_port(members)?;
-                if !pause(vec![node], &mut disk, &mut stop).await? {
+                if !pause(node.archiver(&config, &ambient), vec![node], &mut disk, &mut stop).await? {
                     sealed.close().await;
                     return Ok(());
                 }
@@ -234,6 +235,7 @@ async fn boot(
     (disk, board): (&mut DiskSpace, &Board),
     say: &impl Fn(&str),
 ) -> Result<Node, ServerError> {
+    let keys = move || Unsealed { file: unsealed.file.clone(), key: unsealed.key.duplicate(), ring: unsealed.ring.duplicate() };
     loop {
         let reason = if disk.is_full().await {
             "the disk is full at the start".to_owned()
@@ -242,22 +244,27 @@ async fn boot(
                 tracing::info!("the disk has space again: this node resumes");
             }
             let own = listener.try_clone().map_err(|error| failed("listen.client", error))?;
-            let keys = Unsealed { file: unsealed.file.clone(), key: unsealed.key.duplicate(), ring: unsealed.ring.duplicate() };
-            match Node::boot_unsealed(config.clone(), ambient.clone(), keys, own, desk.clone()).await {
+            match Node::boot_unsealed(config.clone(), ambient.clone(), keys(), own, desk.clone()).await {
                 Err(error) if disk_full::is_cause_of(&error.cause) => error.to_string(),
                 booted => return Ok(booted?),
             }
         };
         announce_pause(config, &reason, (disk, board), say);
-        disk.wait_for_space().await;
+        let archiver = open_archiver(config.clone(), ambient.clone(), keys()).await;
+        disk.wait_for_space(archiver).await;
         if storage::materialized::is_stuck() {
             return Err(ServerError::NeedsNewProcess);
         }
     }
 }
 
+async fn open_archiver(config: Config, ambient: Ambient, keys: Unsealed) -> Option<PausedArchiver> {
+    let opened = raft::offload(move || PausedArchiver::open(&config, &ambient, keys)).await.ok()?;
+    opened.inspect_err(|error| tracing::error!(%error, "this paused node cannot archive audit records")).ok()?
+}
+
 fn announce_pause(config: &Config, reason: &str, (disk, board): (&DiskSpace, &Board), say: &impl Fn(&str)) {
-    let message = format!("node {} is {}", config.node.id, disk.pause_message());
+    let message = format!("node {} is {}. {}", config.node.id, disk.pause_message(), disk_full::advice(config));
     board.set_paused(true);
     tracing::error!(reason, "{message}");
     say(&message);
@@ -265,6 +272,7 @@ fn announce_pause(config: &Config, reason: &str, (disk, board): (&DiskSpace, &Bo
 
 /// Takes the nodes on a full disk out of the cluster, waits for space, and closes them. Returns `false` if `stop` came first.
 pub(crate) async fn pause(
+    archiver: Option<PausedArchiver>,
     mut nodes: Vec<Node>,
     disk: &mut DiskSpace,
     stop: impl Future<Output = ()>,
@@ -273,7 +281,7 @@ pub(crate) async fn pause(
     // The stores close only afterwards: closing writes to the disk.
     let resumes = tokio::select! {
         () = stop => false,
-        () = disk.wait_for_space() => true,
+        () = disk.wait_for_space(archiver) => true,
     };
     let closed = tokio::time::timeout(BLOCKED, join_all(nodes.into_iter().map(|node| tokio::spawn(node.close())))).await;
     let is_stuck = storage::materialized::is_stuck() || node_core::fault::is_set("full disk: a database does not close");

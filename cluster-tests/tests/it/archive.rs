@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Writes secrets about which so much is said that a few of them fill a segment.
-async fn put_long(client: &Client, numbers: std::ops::Range<usize>) {
+pub(crate) async fn put_long(client: &Client, numbers: std::ops::Range<usize>) {
     for number in numbers {
         let text = || (0..16).map(|_| format!("{:032x}", rand::random::<u128>())).collect::<String>();
         let entries: BTreeMap<String, String> = (0..64).map(|key| (format!("key-{key}"), text())).collect();
@@ -25,7 +25,7 @@ async fn put_long(client: &Client, numbers: std::ops::Range<usize>) {
     }
 }
 
-async fn until_old_records_have_left(client: &Client) {
+pub(crate) async fn until_old_records_have_left(client: &Client) {
     until("old records have left, and can be read", async || {
         client.audit().head(v1::HeadRequest {}).await.is_ok_and(|head| head.held_seq > 20 && head.first_seq == 1)
     })

@@ -1,6 +1,8 @@
 //! A full disk pauses a node. It resumes by itself when there is space.
 
+use crate::archive::{put_long, until_old_records_have_left};
 use crate::seal::{get, put};
+use cluster_tests::checks::the_journal_verifies;
 use cluster_tests::disks::LoopDisk;
 use cluster_tests::ports;
 use cluster_tests::processes::{ProcessCluster, READY};
@@ -11,8 +13,8 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Three nodes, of which the last has a small disk of its own.
-fn cluster_with_small_disk(directory: &Path) -> Option<(LoopDisk, ProcessCluster)> {
+/// `count` nodes, of which the last has a small disk of its own.
+fn cluster_with_small_disk(directory: &Path, count: usize) -> Option<(LoopDisk, ProcessCluster)> {
     let disk = match LoopDisk::create(directory, "small", 96) {
         Ok(disk) => disk,
         Err(reason) => {
@@ -20,8 +22,8 @@ fn cluster_with_small_disk(directory: &Path) -> Option<(LoopDisk, ProcessCluster
             return None;
         }
     };
-    let mut cluster = ProcessCluster::prepare(directory, 3);
-    cluster.move_data(2, &disk.path().join("data"));
+    let mut cluster = ProcessCluster::prepare(directory, count as u64);
+    cluster.move_data(count - 1, &disk.path().join("data"));
     Some((disk, cluster))
 }
 
@@ -31,6 +33,15 @@ fn fill(disk: &LoopDisk) -> PathBuf {
     let filled = std::io::copy(&mut std::io::repeat(7), &mut File::create(&filler).unwrap());
     assert_eq!(filled.unwrap_err().kind(), std::io::ErrorKind::StorageFull);
     filler
+}
+
+/// Shortens the file that fills the disk until `bytes` are free, not counting the blocks that are reserved for root.
+fn release(filler: &Path, bytes: u64) {
+    let file = File::options().write(true).open(filler).unwrap();
+    while storage::disk::free_bytes(filler).unwrap() < bytes {
+        file.set_len(file.metadata().unwrap().len() - (512 << 10)).unwrap();
+        file.sync_all().unwrap();
+    }
 }
 
 async fn health(address: &str) -> Value {
@@ -55,7 +66,7 @@ async fn until_health(address: &str, is_wanted: impl Fn(&Value) -> bool) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_its_key_file() {
     let directory = tempfile::tempdir().unwrap();
-    let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path()) else { return };
+    let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path(), 3) else { return };
     (0..2).for_each(|node| cluster.start(node));
     let address = start_with_health_port(&mut cluster);
     cluster.ready().await;
@@ -97,7 +108,7 @@ async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_starts_on_a_full_disk_survives_a_stuck_database_and_stops_while_paused() {
     let directory = tempfile::tempdir().unwrap();
-    let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path()) else { return };
+    let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path(), 3) else { return };
     (0..2).for_each(|node| cluster.start(node));
     let filler = fill(&disk);
     cluster.set_variable("HOLDFAST_FAULT", Some("full disk: a database does not close"));
@@ -123,5 +134,60 @@ async fn a_node_starts_on_a_full_disk_survives_a_stuck_database_and_stops_while_
     pause(2).await;
     cluster.signal(2, libc::SIGTERM);
     assert_eq!(cluster.wait_ended(2, READY), Some(0));
+    cluster.kill_all();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_archives_young_records_only_when_its_own_disk_is_low() {
+    let directory = tempfile::tempdir().unwrap();
+    let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path(), 3) else { return };
+    let store = directory.path().join("store");
+    cluster.set(&format!("backup.to={}", store.display()));
+    cluster.set("storage.segment_bytes=262144");
+    cluster.set("journal.archive_on_low_space=true");
+    cluster.start_all();
+    cluster.ready().await;
+    let (other, own) = (cluster.client(Some(0)).await, cluster.client(Some(2)).await);
+    put_long(&other, 0..40).await;
+    assert!(!store.join("journal").exists(), "there is enough space");
+
+    cluster.kill(2);
+    release(&fill(&disk), 16 << 20);
+    cluster.start(2);
+    until_old_records_have_left(&own).await;
+    the_journal_verifies(&own).await;
+    assert_eq!(other.audit().head(v1::HeadRequest {}).await.unwrap().held_seq, 1);
+    cluster.kill_all();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paused_node_makes_room_once_its_backup_location_returns() {
+    let directory = tempfile::tempdir().unwrap();
+    let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path(), 1) else { return };
+    cluster.set("storage.segment_bytes=262144");
+    cluster.start_all();
+    cluster.ready().await;
+    put_long(&cluster.client(None).await, 0..160).await;
+    cluster.kill_all();
+
+    // A file in place of the directory makes the location unavailable.
+    let (filler, store) = (fill(&disk), directory.path().join("store"));
+    std::fs::write(&store, "").unwrap();
+    cluster.set(&format!("backup.to={}", store.display()));
+    cluster.set("journal.keep_ms=1");
+    cluster.start(0);
+    until("the node says why it stays paused", async || {
+        std::fs::read_to_string(cluster.log(0)).unwrap().contains("cannot free more space")
+    })
+    .await;
+    // It needs 9 MiB to resume.
+    release(&filler, 8 << 20);
+    std::fs::remove_file(&store).unwrap();
+    cluster.ready().await;
+    std::fs::remove_file(filler).unwrap();
+    let client = cluster.client(None).await;
+    until_old_records_have_left(&client).await;
+    the_journal_verifies(&client).await;
+    assert!(std::fs::read_to_string(cluster.log(0)).unwrap().contains("to free disk space"));
     cluster.kill_all();
 }

@@ -35,6 +35,7 @@ pub mod network;
 pub mod opening;
 pub mod outside_systems;
 pub mod ownership;
+pub mod paused_archiver;
 pub mod repair;
 pub mod restore;
 pub mod seal;

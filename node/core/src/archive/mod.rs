@@ -5,13 +5,15 @@
 //! the store ([`reading`], [`search`]). A file that is missing or changed is reported ([`check`]), and its records are read from
 //! the audit backup instead.
 //!
-//! Any node that is low on disk space uploads segments itself, whatever their age ([`space`]).
+//! Any node that is low on disk space uploads segments itself, whatever their age ([`space`]). A paused node commits them after it
+//! has resumed ([`pending`]).
 
 pub(crate) mod backup;
 mod baseline;
 mod check;
 mod commit;
 mod moving;
+mod pending;
 mod reading;
 mod search;
 mod space;
@@ -19,10 +21,13 @@ mod space;
 pub use backup::{BRANCH_HEAD, BackupStatus, BranchReader, UnrestoredSearch, keep_copying, keep_scrubbing};
 pub use baseline::{Baseline, BaselineError, BaselineId};
 pub use check::keep_checking;
+pub(crate) use commit::{describe_segment, read_stamp};
 pub use moving::keep_moving;
+pub(crate) use pending::PendingSegment;
 pub use reading::Reader;
 pub use search::PastSearch;
 pub use space::resume_bytes;
+pub(crate) use space::shares_file_system;
 
 use crate::backups::{BackupError, Place};
 use crate::config::{Config, JournalConfig};

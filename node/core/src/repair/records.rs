@@ -99,7 +99,7 @@ impl RecordRepair {
         if started == 0 || self.journal.spans().is_empty() || awaits_timeline(&self.engine.view().state) {
             return Ok(false);
         }
-        let (mut kept, mut fetched) = (0, 0);
+        let (mut kept, mut fetched, mut may_be_pending) = (0, 0, true);
         loop {
             let (first, kept_from) = (self.journal.first_seq(), first_kept(&self.engine));
             if first == 1 {
@@ -113,6 +113,11 @@ impl RecordRepair {
             if put_back == 0 && first <= kept_from {
                 break;
             }
+            // Pending segments end where this node's own records begin.
+            if put_back == 0 && std::mem::take(&mut may_be_pending) && self.commit_pending().await? {
+                continue;
+            }
+            may_be_pending |= put_back > 0;
             let from = first.saturating_sub(most).max(kept_from);
             let more = if put_back > 0 { 0 } else { self.fetch_before(first, from).await? };
             // The whole cluster starts here, or one of its timelines.
@@ -130,6 +135,17 @@ impl RecordRepair {
             tracing::info!(kept, fetched, "the journal is complete again");
         }
         Ok(true)
+    }
+
+    /// Commits what this node archived while it was paused, instead of fetching it back. Returns whether there was anything.
+    async fn commit_pending(&self) -> Result<bool, String> {
+        let engine = self.engine.clone();
+        let has_gap = move |first: u64| missing_before(first, &engine.view().state).is_some();
+        let committed = Box::pin(self.archive.commit_pending(has_gap)).await;
+        if committed.is_err() && !self.archive.is_low_on_space().await {
+            return Ok(false);
+        }
+        committed.map_err(|why| format!("this node has too little disk space to fetch them, and {why}"))
     }
 
     /// Puts some records that were set aside here back in front; how many.

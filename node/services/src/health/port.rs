@@ -26,7 +26,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
 /// What clients and health checks are told by a node whose disk is full.
-pub const PAUSED: &str = "this node is paused because its disk is full; it resumes by itself when space is freed";
+pub const PAUSED: &str = "this node is paused because its disk is full; it resumes by itself when space is freed: enlarge the \
+                          volume, or archive audit records (setting journal.archive_on_low_space)";
 
 /// Whom to ask: the running node, or the desk of its seal while there is none.
 #[derive(Clone)]
