@@ -104,6 +104,7 @@ impl FirstServer {
         };
         let url = self.public_url.clone().unwrap_or_else(|| self.address());
         let mut options = vec![format!("--set=backup.to={backups}"), format!("--set=http.public_url={url}")];
+        options.push("--set=journal.archive_on_low_space=true".to_owned());
         options.extend(self.node.set_flags());
         if let (Some(certificate), Some(key)) = (&self.public_certificate, &self.public_certificate_key) {
             options.push(format!("--public-certificate={}", certificate.display()));
