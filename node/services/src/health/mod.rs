@@ -5,6 +5,7 @@
 //! node's log.
 
 mod archive;
+mod backup_volume;
 pub mod exposure;
 pub mod indicators;
 mod numbers;
@@ -18,6 +19,7 @@ mod wholeness;
 
 use crate::rotation::Pulse;
 use archive::Archiving;
+use backup_volume::BackupVolume;
 use indicators::Seen;
 use node_core::archive::Archive;
 use node_core::certificates::Certificates;
@@ -186,6 +188,7 @@ pub struct Health {
     watched: Watched,
     zone: String,
     backup: BackupConfig,
+    backup_volume: BackupVolume,
     surroundings: Arc<Surroundings>,
     newest: Mutex<Option<(Instant, Arc<Report>)>>,
 }
@@ -194,7 +197,7 @@ impl Health {
     pub fn new(watched: Watched, config: &Config) -> Health {
         let surroundings = Arc::new(Surroundings::of(config));
         let (zone, backup) = (config.node.zone.clone(), config.backup.clone());
-        Health { watched, zone, backup, surroundings, newest: Mutex::new(None) }
+        Health { watched, zone, backup, backup_volume: BackupVolume::of(config), surroundings, newest: Mutex::new(None) }
     }
 
     pub(crate) fn standbys(&self) -> &Arc<Standbys> {
@@ -203,7 +206,7 @@ impl Health {
 
     /// Looks at what lies around the node, until it is dropped by whoever runs it.
     pub async fn look_around(self: Arc<Self>) {
-        Arc::clone(&self.surroundings).keep_looking().await;
+        futures::future::join(Arc::clone(&self.surroundings).keep_looking(), self.backup_volume.watch()).await;
     }
 
     /// How the node is now, or was a moment ago.
@@ -247,7 +250,8 @@ impl Health {
             draining: watched.gate.is_closed(),
             members: watched.standbys.primary_members(),
             standbys: watched.standbys.ids(),
-            recovery: Recovery::of(&view.state, &self.backup).with(watched.engine.backup.progress()),
+            recovery: Recovery::of(&view.state, &self.backup)
+                .with(watched.engine.backup.progress(), self.backup_volume.warning()),
             surroundings: self.surroundings.newest(),
             certificates: watched.certificates.lifetimes(&*watched.clock),
             wholeness: Wholeness::of(&watched.repairs),

@@ -48,7 +48,8 @@ impl Recovery {
         }
     }
 
-    pub(super) fn with(self, progress: BackupProgress) -> Recovery {
+    pub(super) fn with(self, mut progress: BackupProgress, volume_warning: Option<String>) -> Recovery {
+        progress.location_warning = volume_warning.or(progress.location_warning);
         Recovery { progress, ..self }
     }
 

@@ -1,0 +1,86 @@
+//! Detects a backup directory whose volume is no longer mounted. Its mount point may still accept files, so no backup fails.
+
+use node_core::config::Config;
+use parking_lot::Mutex;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use storage::RealDisk;
+use url::Url;
+
+/// In the data directory: the path of the backup directory that was last seen on another file system.
+const MARKER: &str = "backup-volume";
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+
+pub(super) struct BackupVolume {
+    data: PathBuf,
+    /// `None` without backups, or with an object store.
+    directory: Option<PathBuf>,
+    warning: Mutex<Option<String>>,
+}
+
+impl BackupVolume {
+    pub(super) fn of(config: &Config) -> BackupVolume {
+        let directory = config.backup.to.as_deref().and_then(|to| match Url::parse(to) {
+            Ok(url) => url.to_file_path().ok().filter(|_| url.scheme() == "file"),
+            Err(_) => Some(PathBuf::from(to)),
+        });
+        BackupVolume { data: config.node.data.clone(), directory, warning: Mutex::new(None) }
+    }
+
+    pub(super) fn warning(&self) -> Option<String> {
+        self.warning.lock().clone()
+    }
+
+    /// Runs on every node, because any may become the leader. A file server that hangs blocks only this check.
+    pub(super) async fn watch(&self) {
+        let Some(directory) = &self.directory else { return };
+        loop {
+            let (data, directory) = (self.data.clone(), directory.clone());
+            if let Ok(warning) = raft::offload(move || check(&data, &directory)).await {
+                *self.warning.lock() = warning;
+            }
+            tokio::time::sleep(CHECK_EVERY).await;
+        }
+    }
+}
+
+fn check(data: &Path, directory: &Path) -> Option<String> {
+    let is_separate = directory.metadata().ok()?.dev() != data.metadata().ok()?.dev();
+    let (marker, name) = (data.join(MARKER), directory.as_os_str().as_bytes());
+    let was_separate = std::fs::read(&marker).is_ok_and(|stored| stored == name);
+    if is_separate && !was_separate {
+        // The next check tries again, and other indicators report a data directory that cannot be written.
+        let _ = storage::disk::replace(&RealDisk, &marker, name);
+    }
+    (was_separate && !is_separate).then(|| {
+        format!(
+            "{} was on another volume, and is now on the same disk as the data: mount the volume and restart this node. If this \
+             is intended, delete {}",
+            directory.display(),
+            marker.display()
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_directory_that_was_on_another_volume_warns_until_it_is_back() {
+        let home = tempfile::tempdir().unwrap();
+        let (data, other_volume) = (home.path(), Path::new("/dev"));
+        let directory = data.join("backups");
+        let warns_on = |volume: &Path| {
+            let _ = std::fs::remove_file(&directory);
+            std::os::unix::fs::symlink(volume, &directory).unwrap();
+            check(data, &directory).is_some()
+        };
+        assert_eq!([data, other_volume, data, data, other_volume].map(warns_on), [false, false, true, true, false]);
+        assert_eq!(check(data, data), None, "backup.to was changed");
+        std::fs::remove_file(data.join(MARKER)).unwrap();
+        assert!(!warns_on(data));
+    }
+}
