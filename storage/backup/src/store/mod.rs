@@ -6,6 +6,7 @@ mod archive;
 mod azure;
 #[cfg(feature = "s3")]
 mod cloud;
+mod file_owner;
 #[cfg(feature = "s3")]
 mod gcs;
 mod listing;
@@ -225,6 +226,7 @@ impl Store {
         let disk = |cause| StoreError::Disk { doing: "move", path: from.to_owned(), cause };
         let synced = std::fs::rename(from, directory.join(&entry.file)).and_then(|()| std::fs::File::open(directory)?.sync_all());
         synced.map_err(disk)?;
+        self.give_to_service(&entry.file).await;
         self.put_entry(entry, signed).await
     }
 
@@ -233,8 +235,7 @@ impl Store {
     /// # Errors
     /// When the store refuses.
     pub async fn put_entry(&self, entry: &Entry, signed: Vec<u8>) -> Result<(), StoreError> {
-        let name = entry.name();
-        self.objects.put(&self.location(&name), signed.into()).await.map(drop).map_err(self.failed("write", &name))
+        self.write_object(&entry.name(), signed).await
     }
 
     /// Puts a file of this machine beside the set. It is there whole or not at all.
@@ -287,7 +288,9 @@ impl Store {
             sent += read as u64;
             progress(sent);
         }
-        upload.finish().await.map(drop).map_err(self.failed("write", name))
+        upload.finish().await.map_err(self.failed("write", name))?;
+        self.give_to_service(name).await;
+        Ok(())
     }
 
     /// Brings a file of the set to this machine, into a new file. `progress` is told how many bytes came down.

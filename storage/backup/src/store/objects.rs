@@ -71,7 +71,9 @@ impl Store {
     /// # Errors
     /// When the store refuses.
     pub async fn write_object(&self, name: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
-        self.objects.put(&self.location(name), bytes.into()).await.map(drop).map_err(self.failed("write", name))
+        self.objects.put(&self.location(name), bytes.into()).await.map_err(self.failed("write", name))?;
+        self.give_to_service(name).await;
+        Ok(())
     }
 
     /// Reads an object into memory. The caller has checked its size in a listing.
