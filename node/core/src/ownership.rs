@@ -2,6 +2,7 @@
 
 use rustix::fs::{AtFlags, CWD, Dir, FileType, Gid, Mode, OFlags, Uid, chownat, fstat, openat, statat};
 use rustix::process::geteuid;
+use std::ffi::CStr;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::Path;
@@ -16,8 +17,11 @@ pub fn give_to_owner(directory: &Path) -> io::Result<()> {
         return Ok(());
     }
     let opened = openat(CWD, directory, OFlags::DIRECTORY | OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())?;
-    let found = fstat(&opened)?;
-    // A volume that belongs to root is opened to others by its group.
+    let mut found = fstat(&opened)?;
+    if found.st_uid == 0 {
+        // The service uses root's volume through its group, but files are private. The node's identity shows who runs it.
+        found = statat(&opened, "identity.json", AtFlags::SYMLINK_NOFOLLOW).unwrap_or(found);
+    }
     if found.st_uid == 0 { Ok(()) } else { give(&opened, found.st_uid, found.st_gid) }
 }
 
@@ -29,14 +33,23 @@ fn give(directory: &OwnedFd, uid: u32, gid: u32) -> io::Result<()> {
         if matches!(name.to_bytes(), b"." | b".." | b"lost+found") {
             continue;
         }
-        let found = statat(directory, name, AtFlags::SYMLINK_NOFOLLOW)?;
-        if found.st_uid != uid {
-            chownat(directory, name, Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)), AtFlags::SYMLINK_NOFOLLOW)?;
+        match give_entry(directory, name, uid, gid) {
+            // A running node deletes files.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            given => given?,
         }
-        if FileType::from_raw_mode(found.st_mode) == FileType::Directory {
-            let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::RDONLY | OFlags::CLOEXEC;
-            give(&openat(directory, name, flags, Mode::empty())?, uid, gid)?;
-        }
+    }
+    Ok(())
+}
+
+fn give_entry(directory: &OwnedFd, name: &CStr, uid: u32, gid: u32) -> io::Result<()> {
+    let found = statat(directory, name, AtFlags::SYMLINK_NOFOLLOW)?;
+    if found.st_uid != uid {
+        chownat(directory, name, Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)), AtFlags::SYMLINK_NOFOLLOW)?;
+    }
+    if FileType::from_raw_mode(found.st_mode) == FileType::Directory {
+        let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::RDONLY | OFlags::CLOEXEC;
+        give(&openat(directory, name, flags, Mode::empty())?, uid, gid)?;
     }
     Ok(())
 }
@@ -64,6 +77,12 @@ mod tests {
         for path in ["wal", "wal/old", "wal/old/segment", "link"] {
             assert_eq!(std::fs::symlink_metadata(data.join(path)).unwrap().uid(), owner, "{path}");
         }
+        std::fs::write(data.join("identity.json"), "x").unwrap();
+        chown(data.join("identity.json"), Some(owner), None).unwrap();
+        chown(&data, Some(own), None).unwrap();
+        std::fs::write(data.join("note"), "x").unwrap();
+        give_to_owner(&data).unwrap();
+        assert_eq!(std::fs::metadata(data.join("note")).unwrap().uid(), owner, "on a volume that belongs to root");
         for path in [outside, data.join("lost+found")] {
             assert_eq!(std::fs::metadata(&path).unwrap().uid(), own, "{}", path.display());
         }

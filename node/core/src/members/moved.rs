@@ -3,7 +3,6 @@
 use crate::network::check_address;
 use std::collections::BTreeMap;
 use std::io;
-use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::Path;
 use storage::Disk;
 use storage::disk::{read_all, replace};
@@ -43,12 +42,8 @@ pub fn parse(text: &str) -> Result<(u64, String), String> {
 /// # Errors
 /// When the file cannot be written or given to its owner.
 pub fn tell(disk: &dyn Disk, data: &Path, members: &BTreeMap<u64, String>) -> io::Result<()> {
-    let (file, owner) = (data.join(FILE), std::fs::metadata(data)?);
-    replace(disk, &file, &serde_json::to_vec_pretty(members)?)?;
-    if std::fs::metadata(&file)?.uid() == owner.uid() {
-        return Ok(());
-    }
-    lchown(&file, Some(owner.uid()), Some(owner.gid()))
+    replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(members)?)?;
+    crate::ownership::give_to_owner(data)
 }
 
 #[cfg(test)]
