@@ -211,7 +211,17 @@ fn wide(policy: &Policy) -> Option<Finding> {
     let (severity, place) =
         rule.environment.as_ref().map_or((Severity::Warning, "all environments"), |name| (Severity::Note, name.as_str()));
     let detail = format!("it allows {} on every path of {place}", Vec::from_iter(rule.capabilities.words()).join(", "));
-    let fix = format!("holdfast policy review {} --apply", policy.name);
-    let found = Finding::new(Kind::WidePolicy, severity, policy.name.as_str(), detail, fix);
-    Some(found.needs("a review of its proposal, which removes every unused permission"))
+    // Administrators need permissions that they rarely use, and may be unable to grant themselves a removed one again.
+    let (fix, needs) = if policy.rules.iter().any(|rule| !rule.deny && rule.capabilities.has(Capability::Policies)) {
+        (
+            format!("holdfast policy get {}", policy.name),
+            "narrower policies for daily work; keep this one for a few administrators",
+        )
+    } else {
+        (
+            format!("holdfast policy review {} --apply", policy.name),
+            "a review of its proposal, which removes every unused permission",
+        )
+    };
+    Some(Finding::new(Kind::WidePolicy, severity, policy.name.as_str(), detail, fix).needs(needs))
 }
