@@ -133,6 +133,12 @@ def test_a_drained_node_fails_every_check_and_can_be_resumed(olga):
     assert "node 2" in olga.sees("cluster health", "ready", {1: True, 2: False, 3: True}).stderr
     checks = ["/health", "/health/ready", "/v1/sys/health?standbyok=true", "/v1/sys/health?standbycode=200"]
     assert [olga.http(check, node=2)[0] for check in checks] == [503] * len(checks)
+    # Until a load balancer has noticed, it sends Vault's clients there, and they do not retry.
+    cluster, token = olga.company.cluster, f"x-vault-token: {olga.variables['HOLDFAST_TOKEN']}"
+    for path, status in [("auth/token/lookup-self", 200), ("sys/health?standbyok=true", 503)]:
+        curl = ["curl", "-sSi", "--http1.1", "--cacert", cluster.ca_file, "-H", token, f"https://{cluster.address(2)}/v1/{path}"]
+        answer = subprocess.check_output(curl, text=True)
+        assert answer.startswith(f"HTTP/1.1 {status}") and "connection: close" in answer, answer
     olga.run("cluster resume 2")
     until("every check passes", lambda: all(olga.http(check, node=2)[0] == 200 for check in checks), pause=0.5)
     olga.wait("cluster transfer-leader 2")

@@ -5,31 +5,64 @@
 
 use crate::status::Refused;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::sync::watch;
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
+
+/// One request of the Vault API may pass the gate several times. Those in flight at a drain get this long to finish.
+const DRAIN_GRACE: Duration = Duration::from_millis(500);
 
 /// Whether a node takes calls. Clones are the same gate.
 #[derive(Clone)]
 pub struct Gate {
     node: u64,
     closed: Arc<watch::Sender<bool>>,
+    /// Changes only under the lock of `closed`.
+    is_drained: Arc<AtomicBool>,
 }
 
 impl Gate {
     /// The open gate of node `node`.
     pub fn new(node: u64) -> Gate {
-        Gate { node, closed: Arc::new(watch::Sender::new(false)) }
+        Gate { node, closed: Arc::new(watch::Sender::new(false)), is_drained: Arc::default() }
     }
 
     /// Takes no calls from now on.
     pub fn close(&self) {
-        self.closed.send_replace(true);
+        self.set(true);
     }
 
     /// Takes calls again.
     pub fn open(&self) {
-        self.closed.send_replace(false);
+        self.set(false);
+    }
+
+    fn set(&self, is_closed: bool) {
+        self.closed.send_modify(|closed| {
+            *closed = is_closed;
+            self.is_drained.store(false, Ordering::Relaxed);
+        });
+    }
+
+    /// Closes for maintenance after a short grace period, unless it is opened meanwhile.
+    pub async fn drain(&self) {
+        self.closed.send_modify(|closed| {
+            self.is_drained.fetch_or(!*closed, Ordering::Relaxed);
+        });
+        let gate = self.clone();
+        // A task, so that the gate also closes if the caller disconnects.
+        let closing = tokio::spawn(async move {
+            tokio::time::sleep(DRAIN_GRACE).await;
+            gate.closed.send_modify(|closed| *closed |= gate.is_drained());
+        });
+        let _ = closing.await;
+    }
+
+    /// Whether it is closed or closing only for maintenance, and not because the node is stopping, sealed or fenced.
+    pub fn is_drained(&self) -> bool {
+        self.is_drained.load(Ordering::Relaxed)
     }
 
     pub fn is_closed(&self) -> bool {
@@ -77,5 +110,15 @@ mod tests {
         assert!(refused.message().contains("node 2") && refused.message().contains("use another node"), "{refused}");
         gate.open();
         assert!(gate.clone().call(Request::new(())).is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_stops_or_is_fenced_is_not_drained() {
+        let gate = Gate::new(2);
+        gate.drain().await;
+        assert!(gate.is_closed() && gate.is_drained());
+        gate.close();
+        gate.drain().await;
+        assert!(gate.is_closed() && !gate.is_drained());
     }
 }

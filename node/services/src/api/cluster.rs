@@ -233,9 +233,10 @@ impl ClusterService {
 
     async fn drain(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
         self.permitted_here(call, Operation::ClusterDrain).await?;
-        self.door.gate.close();
-        tracing::info!(node = self.door.node_id, "drained: this node accepts no requests until it is resumed or restarted");
+        // First, so that there is a leader to forward requests to.
         leadership::let_go(&self.replica).await;
+        self.door.gate.drain().await;
+        tracing::info!(node = self.door.node_id, "drained: this node accepts no requests until it is resumed or restarted");
         self.changed(Ok(()))
     }
 

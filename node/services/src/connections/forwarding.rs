@@ -14,6 +14,7 @@ use crate::member_list::MemberList;
 use crate::request::{ServiceContext, Shown};
 use futures::future::{BoxFuture, Either};
 use node_core::certificates::ClientTls;
+use node_core::gate::Gate;
 use node_core::members::RingProof;
 use node_core::network::network;
 use node_core::status::Refused;
@@ -30,7 +31,8 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Service;
-use tonic::codegen::http::{HeaderName, Request, Response};
+use tonic::codegen::http::header::CONNECTION;
+use tonic::codegen::http::{HeaderName, HeaderValue, Request, Response, Version};
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 
 const NODE: HeaderName = HeaderName::from_static(proto::NODE_METADATA);
@@ -53,6 +55,7 @@ struct Node {
     tls: Arc<ClientTls>,
     /// `None` on a node that is not unsealed.
     keyring: Option<Arc<RingProof>>,
+    gate: Option<Gate>,
     /// Each forwarded request costs a handshake, so unauthenticated clients are limited as for their own handshakes.
     handshakes: Mutex<Shares>,
 }
@@ -60,8 +63,9 @@ struct Node {
 impl<S> Forwarding<S> {
     pub fn new(inner: S, members: Arc<MemberList>, tls: Arc<ClientTls>, context: Option<&ServiceContext>) -> Forwarding<S> {
         let keyring = context.map(|context| RingProof::new(&context.engine.sealing));
+        let gate = context.map(|context| context.gate.clone());
         let handshakes = Mutex::new(Shares::new(HANDSHAKES, Instant::now()));
-        Forwarding { inner, node: Arc::new(Node { members, tls, keyring, handshakes }) }
+        Forwarding { inner, node: Arc::new(Node { members, tls, keyring, gate, handshakes }) }
     }
 }
 
@@ -80,7 +84,13 @@ where
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let forwarder = request.extensions_mut().remove::<Arc<Forwarder>>();
-        let route = Route::of(&request);
+        let is_drained = self.node.gate.as_ref().is_some_and(Gate::is_drained);
+        let route = match Route::of(&request) {
+            Route::Any if is_drained && routes::is_forwarded_when_drained(&request) => Route::Leader,
+            route => route,
+        };
+        // A load balancer can move the client only when it reconnects.
+        let must_close = is_drained && request.version() < Version::HTTP_2;
         if forwarder.is_none() && route == Route::Any {
             return Either::Left(self.inner.call(request));
         }
@@ -100,7 +110,11 @@ where
                 }
                 Err(status) => Err(status),
             };
-            Ok::<_, Infallible>(response.unwrap_or_else(|status| protocol.refusal(&status)))
+            let mut response = response.unwrap_or_else(|status| protocol.refusal(&status));
+            if must_close {
+                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            Ok::<_, Infallible>(response)
         }))
     }
 }

@@ -7,10 +7,14 @@ use proto::v1;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::Request;
+use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 
 /// A compression flag and a length precede each gRPC message.
 const GRPC_PREFIX_BYTES: usize = 5;
 const MEMBER_REQUEST_BYTES_MAX: usize = 1024;
+/// Vault's endpoints below `sys/` that concern the node that receives them.
+const NODE_ENDPOINTS: [&str; 9] =
+    ["ha-status", "health", "host-info", "init", "leader", "metrics", "seal", "seal-status", "unseal"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Route {
@@ -36,6 +40,17 @@ impl Route {
         let route = route.or_else(|| path.strip_prefix("/api/v1/").map(of_rest));
         route.or_else(|| path.strip_prefix("/v1/sys/").map(of_vault)).unwrap_or(Route::Any)
     }
+}
+
+/// Whether a drained node forwards the request instead of refusing it. Unlike Holdfast's clients, many of Vault's do not retry.
+pub(super) fn is_forwarded_when_drained(request: &Request<Body>) -> bool {
+    let Some(path) = request.uri().path().strip_prefix("/v1/") else { return false };
+    // A namespace may come first.
+    let mut last = path.rsplit('/').filter(|segment| !segment.is_empty());
+    let is_about_node = last.next().is_some_and(|name| NODE_ENDPOINTS.contains(&name)) && last.next() == Some("sys");
+    // A client certificate cannot be forwarded.
+    let certificates = request.extensions().get::<TlsConnectInfo<TcpConnectInfo>>().and_then(|tls| tls.peer_certs());
+    !is_about_node && certificates.is_none()
 }
 
 fn of_grpc(method: &str) -> Route {
