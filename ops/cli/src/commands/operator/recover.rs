@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{
     exit::{Exit, Failure},
-    output::{table, time},
+    output::{Format, table, time},
     server,
     settings::Session,
 };
@@ -50,6 +50,11 @@ pub(crate) struct Recover {
 #[derive(Deserialize)]
 struct Report {
     held: Holding,
+    epoch: u32,
+    members: Vec<u64>,
+    lost: Vec<u64>,
+    #[serde(default)]
+    later: Value,
     revision: u64,
     stamp_us: u64,
     role: String,
@@ -89,7 +94,12 @@ impl Recover {
             |error: serde_json::Error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string());
         let report: Report = serde_json::from_slice(&said).map_err(unreadable)?;
         if self.i_accept_loss {
-            session.out.text(&String::from_utf8_lossy(&said))?;
+            // Scripts parse the server's JSON, with or without `-o json`.
+            if session.out.is_terminal && session.out.format() == Format::Table {
+                session.out.text(&summary(&report))?;
+            } else {
+                session.out.text(&String::from_utf8_lossy(&said))?;
+            }
             warn(session, &report);
             if report.role == "live" {
                 session.out.note("start this node; then run `holdfast cluster rejoin` on the other machines, or add new nodes");
@@ -148,6 +158,23 @@ fn warn(session: &Session, report: &Report) {
              cluster, run this command again with --take-over (see operate/region-loss.md#activate-a-test-copy)"
         ));
     }
+}
+
+fn summary(report: &Report) -> String {
+    let Report { held, epoch, members, lost, later, revision, stamp_us, role, .. } = report;
+    let (when, added) = (time::local(stamp_us / 1000), revision.saturating_sub(held.revision));
+    let mut text = format!(
+        "node {} was recovered as a {role} cluster, epoch {epoch}\n\
+         it continues after record {revision} ({when}); later changes may be lost\n\
+         records from the backup: {added}\nmembers: {members:?}; removed: {lost:?}\n",
+        held.node
+    );
+    if let Some(records) = later["records"].as_u64().filter(|records| *records > 0) {
+        text.push_str(&format!(
+            "{records} later records were not recovered: review them with `holdfast audit query --unrestored`\n"
+        ));
+    }
+    text
 }
 
 fn preview(out: &mut dyn Write, report: &Report) -> io::Result<()> {
@@ -224,5 +251,17 @@ mod tests {
         let majority = told(&[1, 3]);
         assert!(majority.contains("start them, nothing is lost") && majority.contains("holdfastd moved --node"), "{majority}");
         assert!(!majority.contains("--i-accept-loss") && told(&[3]).contains("--i-accept-loss"));
+    }
+
+    #[test]
+    fn the_summary_says_what_was_kept_and_lost() {
+        let held = json!({ "node": 3, "epoch": 1, "last_term": 2, "last_index": 9, "revision": 7, "stamp_us": 1,
+            "members": [1, 2, 3], "voters": [1, 2, 3] });
+        let report = json!({ "held": held, "epoch": 5, "members": [3], "lost": [1, 2], "later": { "records": 4 },
+            "revision": 9, "stamp_us": 1, "role": "live", "warnings": [] });
+        let text = summary(&serde_json::from_value(report).unwrap());
+        for part in ["live cluster, epoch 5", "after record 9", "backup: 2", "removed: [1, 2]", "4 later records"] {
+            assert!(text.contains(part), "{text}");
+        }
     }
 }
