@@ -181,5 +181,5 @@ async fn nothing_is_recovered_while_the_node_runs() {
     let config = desk.cluster.home(0).join("holdfast.toml").display().to_string();
     let (code, said) = desk.exits("holdfastd", &["recover", "--config", &config, "--i-accept-loss"]);
     assert_eq!(code, Some(1));
-    assert!(said.contains("is in use by another process"), "{said}");
+    assert!(said.contains("is in use by another process") && said.contains("stop it"), "{said}");
 }

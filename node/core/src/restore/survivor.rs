@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 use storage::journal::{Block, Journal};
 use storage::snapshot::read_header;
 use storage::wal::Wal;
-use storage::{Disk, SnapshotReader};
+use storage::{DataDirLock, Disk, IdentityError, SnapshotReader};
 
 /// How much of the log is read at once.
 const READ_BYTES: usize = 4 << 20;
@@ -111,7 +111,12 @@ pub(super) async fn open_stopped(
         return Err(BootError { doing: "the data directory".into(), cause });
     }
     let unsealed = crate::seal::unsealing::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
-    let local = open_local(config, ambient, unsealed)?;
+    let local = open_local(config, ambient, unsealed).map_err(|mut error| {
+        if matches!(DataDirLock::acquire(data), Err(IdentityError::InUse { .. })) {
+            error.cause.push_str(". If this node is running, stop it and run this command again");
+        }
+        error
+    })?;
     undo(&*ambient.disk, data).map_err(failed("undo an interrupted recovery"))?;
     Ok(local)
 }
