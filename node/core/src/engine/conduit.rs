@@ -19,6 +19,11 @@ use storage::planted;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
+/// An empty node cannot tell whether its cluster is new, running or still to be restored.
+pub const NOT_JOINED: &str = "this node has no data and has not joined a cluster yet. To replace a lost cluster, restore a backup \
+    on one stopped node (see operate/region-loss.md). Otherwise check that the other nodes run and can reach this one; a new \
+    cluster is initialized by the first node of the kit";
+
 const RETRY: Backoff = Backoff::from_millis(5, 100);
 /// After failing for so long this node says so, although the caller would wait on: an election is over by then, and where this node
 /// alone is cut off another one can answer. Clients go on to it with the same request id.
@@ -211,8 +216,7 @@ impl Conduit {
     fn alone(&self) -> String {
         match self.replica.voters().len() {
             0 if raft::is_read_node(self.replica.id()) => "this read node has not joined its cluster yet; see its log".to_owned(),
-            0 => "this node has not joined a cluster yet; start the first node of the kit, which initializes the cluster"
-                .to_owned(),
+            0 => NOT_JOINED.to_owned(),
             voters => format!(
                 "this node reaches no majority of the {voters} voters; start those that are down, or see operate/region-loss.md"
             ),

@@ -71,10 +71,7 @@ impl Seen {
             (false, ..) if is_read_node(self.status.id) => {
                 fail("quorum", "this read node has not joined its cluster yet; see its log")
             }
-            (false, ..) => fail(
-                "quorum",
-                "this node has not joined a cluster yet; start the first node of the kit, which initializes the cluster",
-            ),
+            (false, ..) => fail("quorum", node_core::engine::conduit::NOT_JOINED),
             (_, None, _) => self.no_quorum("no leader is known"),
             (_, Some(leader), None) => {
                 let words = match self.silence {
@@ -340,6 +337,7 @@ mod tests {
         assert_eq!(grade(&Seen { silence: None, ..seen() }, "quorum"), Grade::Fail);
         let unfounded = Seen { founded: false, ..seen() }.quorum();
         assert!(unfounded.status == Grade::Fail && unfounded.says.contains("the first node of the kit"), "{unfounded:?}");
+        assert!(unfounded.says.contains("restore a backup"), "{unfounded:?}");
     }
 
     #[test]
