@@ -265,10 +265,11 @@ class Features(PostureCase):
         self.sh("holdfast get $APP/a -e production", HOLDFAST_TOKEN=token)
         self.fails(4, "may not", "holdfast policy review", HOLDFAST_TOKEN=token)
 
-    def test_the_fix_for_a_wide_policy_of_administrators_removes_nothing(self):
-        self.token("*:*:read,policies")
-        found = self.findings("--kind wide-policy", HOLDFAST_ENV="")["wide-policy", self.app]
-        self.assertEqual(found["fix"], f"holdfast policy get {self.app}")
+    def test_the_fix_for_a_new_or_administrative_wide_policy_removes_nothing(self):
+        for capabilities, command in [("read", "review"), ("read,policies", "get")]:
+            self.token(f"*:*:{capabilities}")
+            found = self.findings("--kind wide-policy", HOLDFAST_ENV="")["wide-policy", self.app]
+            self.assertEqual(found["fix"], f"holdfast policy {command} {self.app}")
 
     def test_a_review_keeps_promote_only_where_it_was_used_and_begins_with_the_cluster(self):
         def environments():

@@ -19,6 +19,8 @@ use std::collections::BTreeMap;
 const LONG_LIVED_MS: u64 = 32 * DAY_MS;
 /// How long a cluster without users may work with its first root token before health warns.
 const SETUP_MS: u64 = 7 * DAY_MS;
+/// In a newer policy, an unused permission may just not have been needed yet.
+const REVIEW_AFTER_MS: u64 = 30 * DAY_MS;
 const REPLACEMENT: &str = "a replacement for its holder first";
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
@@ -61,7 +63,9 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
             .policies()
             .map(|policy| &**policy.for_display())
             .filter(|policy| may(Capability::Policies, policy.name.as_str()));
-        survey.findings.extend(visible.filter(|policy| state.is_reviewable(&policy.name)).filter_map(wide));
+        survey
+            .findings
+            .extend(visible.filter(|policy| state.is_reviewable(&policy.name)).filter_map(|policy| wide(policy, viewer.now)));
     }
 }
 
@@ -201,7 +205,7 @@ fn shared_approver(user: &User, severity: Severity, detail: String) -> Finding {
 }
 
 /// A policy is wide if it allows access to the values of all environments, or reading all of one, without any condition.
-fn wide(policy: &Policy) -> Option<Finding> {
+fn wide(policy: &Policy, now: Stamp) -> Option<Finding> {
     use Capability::{Create, Delete, Destroy, Read, Update};
     let open =
         || policy.rules.iter().filter(|rule| !rule.deny && rule.conditions.is_empty() && rule.path == PathPattern::every());
@@ -216,6 +220,11 @@ fn wide(policy: &Policy) -> Option<Finding> {
         (
             format!("holdfast policy get {}", policy.name),
             "narrower policies for daily work; keep this one for a few administrators",
+        )
+    } else if now < policy.updated.plus_ms(REVIEW_AFTER_MS) {
+        (
+            format!("holdfast policy review {}", policy.name),
+            "a month of use, because its proposal removes every unused permission",
         )
     } else {
         (
