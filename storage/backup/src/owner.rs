@@ -1,13 +1,17 @@
 //! The owner of a location: the leader that writes one cluster's backup there.
 //!
 //! ```text
-//! timelines/CLUSTER/owner         signed, and renewed regularly
-//! timelines/CLUSTER/owner.lock    in a directory only; the owner's process keeps it locked
+//! continuous/owners/CLUSTER/NUMBER    a signed record for each renewal
+//! timelines/CLUSTER/owner             the legacy object, which release 0.4.0 reads and replaces
+//! timelines/CLUSTER/owner.lock        in a directory only; the owner's process keeps it locked
 //! ```
+//!
+//! Each record quotes the legacy object that its writer saw. If that object differs now, it is the newer of the two.
+//! Once no member runs 0.4.0, it becomes a marker with an endless lease, so that 0.4.0's tools never wait it out.
 
 use crate::set::time;
 use crate::signed;
-use crate::store::{Store, StoreError};
+use crate::store::{OwnerObjects, Store, StoreError};
 use crate::succession::folder;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -18,7 +22,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/backup owner\n";
-const BYTES_MAX: u64 = 16 << 10;
+const RECORD_CONTEXT: &[u8] = b"holdfast/v1/backup owner record\n";
+const MARKER_RENEW_EVERY_MS: u64 = u64::MAX;
 const POLL: Duration = Duration::from_millis(500);
 /// Allows for a slow request or an election between two renewals.
 const RENEWAL_SLACK: Duration = Duration::from_secs(2);
@@ -54,6 +59,13 @@ pub struct Owner {
     pub signer: String,
 }
 
+#[derive(Serialize, Deserialize)]
+struct Record {
+    owner: Owner,
+    /// The legacy object at that time, unless it was a marker.
+    legacy: Option<Owner>,
+}
+
 /// Whether a location is in use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Liveness {
@@ -77,6 +89,10 @@ impl Owner {
     pub fn lease(&self) -> Duration {
         Duration::from_millis(self.renew_every_ms.saturating_mul(3) / 2) + RENEWAL_SLACK
     }
+
+    fn is_marker(&self) -> bool {
+        self.renew_every_ms == MARKER_RENEW_EVERY_MS
+    }
 }
 
 impl fmt::Display for Owner {
@@ -86,22 +102,77 @@ impl fmt::Display for Owner {
 }
 
 impl Store {
-    /// The owner object of a cluster, if there is an intact one by this signer.
+    /// The newest owner of a cluster, if there is an intact one by this signer.
     ///
     /// # Errors
     /// When the store cannot be read.
     pub async fn owner(&self, cluster: &str, signer: &str) -> Result<Option<Owner>, StoreError> {
-        let bytes = self.read_if_present(&format!("{}/owner", folder(cluster)), BYTES_MAX).await?;
-        let owner = bytes.and_then(|bytes| signed::parse::<Owner>(&bytes, SIGNED_CONTEXT, |owner| owner.signer.as_str()));
-        Ok(owner.filter(|owner| owner.cluster == cluster && owner.signer == signer))
+        let mut seen = Box::pin(self.read_owner_objects(cluster)).await?;
+        if seen.number > 1 && record_in(&seen, cluster, signer).is_none() {
+            // One damaged record must not hide a running owner.
+            seen.record = self.read_owner_record(cluster, seen.number - 1).await?;
+        }
+        Ok(newest_in(&seen, cluster, signer))
     }
 
-    /// Replaces the owner object.
+    /// As [`owner`](Store::owner), for a caller that polls. It usually takes one request, and may lag behind a change of the owner.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub async fn poll_owner(&self, cluster: &str, signer: &str) -> Result<Option<Owner>, StoreError> {
+        let cursor = self.owner_cursor(cluster);
+        let known = newest_in(&cursor.seen, cluster, signer);
+        // The reader keeps up, and the legacy object is not in use.
+        let is_steady = record_in(&cursor.seen, cluster, signer).is_some_and(|record| {
+            known.as_ref() == Some(&record.owner) && cursor.current_at.is_some_and(|at| at.elapsed() < record.owner.lease())
+        });
+        if is_steady {
+            let seen = Box::pin(self.poll_owner_objects(cluster)).await?;
+            if let Some(owner) = newest_in(&seen, cluster, signer) {
+                return Ok(Some(owner));
+            }
+        }
+        self.owner(cluster, signer).await
+    }
+
+    /// Adds an owner record. Call [`owner`](Store::owner) just before, which finds the next free name.
     ///
     /// # Errors
     /// When the store refuses.
     pub async fn put_owner(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
-        self.write_object(&format!("{}/owner", folder(&owner.cluster)), signed::sign(owner, SIGNED_CONTEXT, signer)).await
+        self.put_owner_record(owner, signer).await?;
+        let seen = self.owner_cursor(&owner.cluster).seen;
+        let needs_marker = match legacy_in(&seen, &owner.cluster, &owner.signer) {
+            // In a directory, 0.4.0 tests the lock instead of waiting. The marker must then say whose lock that is.
+            Some(marker) if marker.is_marker() => {
+                marker.locked_on != owner.locked_on || (marker.locked_on.is_some() && marker.epoch != owner.epoch)
+            }
+            Some(_) => true,
+            None => seen.legacy.is_none(),
+        };
+        if needs_marker {
+            let marker = Owner { renew_every_ms: MARKER_RENEW_EVERY_MS, is_released: false, ..owner.clone() };
+            self.write_owner_marker(&owner.cluster, signed::sign(&marker, SIGNED_CONTEXT, signer)).await;
+        }
+        Ok(())
+    }
+
+    /// As [`put_owner`](Store::put_owner), while a member may run 0.4.0: it replaces the legacy object.
+    ///
+    /// # Errors
+    /// When the store refuses. It then adds a record, so that later releases still see the owner.
+    pub async fn put_legacy_owner(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
+        let replaced = self.write_legacy_owner(&owner.cluster, signed::sign(owner, SIGNED_CONTEXT, signer)).await;
+        if replaced.is_err() {
+            self.put_owner_record(owner, signer).await?;
+        }
+        replaced
+    }
+
+    async fn put_owner_record(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
+        let legacy = legacy_in(&self.owner_cursor(&owner.cluster).seen, &owner.cluster, &owner.signer);
+        let record = Record { owner: owner.clone(), legacy: legacy.filter(|legacy| !legacy.is_marker()) };
+        self.append_owner_record(&owner.cluster, signed::sign(&record, RECORD_CONTEXT, signer)).await
     }
 
     /// Finds out whether the owner runs. It compares no clocks, and so may have to watch the object for one [`Owner::lease`].
@@ -109,6 +180,7 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub async fn liveness(&self, cluster: &str, signer: &str) -> Result<Liveness, StoreError> {
+        self.expire_owner_cursor(cluster);
         let Some(first) = self.owner(cluster, signer).await? else { return Ok(Liveness::Gone(None)) };
         if let Some(runs) = self.is_running(&first).await {
             return Ok(if runs { Liveness::Alive(first) } else { Liveness::Gone(Some(first)) });
@@ -159,6 +231,24 @@ impl Store {
     }
 }
 
+fn newest_in(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
+    let legacy = legacy_in(seen, cluster, signer).filter(|legacy| !legacy.is_marker());
+    match record_in(seen, cluster, signer) {
+        Some(record) if legacy.is_none() || record.legacy == legacy => Some(record.owner),
+        _ => legacy,
+    }
+}
+
+fn record_in(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Record> {
+    let record = signed::parse::<Record>(seen.record.as_deref()?, RECORD_CONTEXT, |record| record.owner.signer.as_str());
+    record.filter(|record| record.owner.cluster == cluster && record.owner.signer == signer)
+}
+
+fn legacy_in(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
+    let owner = signed::parse::<Owner>(seen.legacy.as_deref()?, SIGNED_CONTEXT, |owner| owner.signer.as_str());
+    owner.filter(|owner| owner.cluster == cluster && owner.signer == signer)
+}
+
 fn lock_path(cluster: &str) -> String {
     format!("{}/owner.lock", folder(cluster))
 }
@@ -171,6 +261,30 @@ fn boot_id() -> Option<String> {
 mod tests {
     use super::*;
     use storage_crypto::Key;
+
+    #[tokio::test]
+    async fn the_last_writer_is_the_owner_whichever_release_it_runs() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = Store::directory(directory.path()).unwrap();
+        let signer = Signer::derive(&Key::from_bytes([7; 32]), "holdfast/v1/test signing", b"");
+        let key = signer.public().to_string();
+        for node in 0..7 {
+            let owner = Owner { cluster: "07".into(), signer: key.clone(), node, ..Owner::default() };
+            match node {
+                0 | 2 | 4 => store.put_legacy_owner(&owner, &signer).await.unwrap(),
+                // As in a container that refuses the marker.
+                1 => store.put_owner_record(&owner, &signer).await.unwrap(),
+                _ => store.put_owner(&owner, &signer).await.unwrap(),
+            }
+            assert_eq!(store.owner("07", &key).await.unwrap(), Some(owner));
+        }
+        let marker = legacy_in(&store.owner_cursor("07").seen, "07", &key).unwrap();
+        assert_eq!((marker.node, marker.is_marker()), (5, true), "the marker is written once");
+        store.append_owner_record("07", b"damaged".to_vec()).await.unwrap();
+        assert_eq!(store.owner("07", &key).await.unwrap().unwrap().node, 6);
+        std::fs::remove_dir_all(directory.path().join("continuous")).unwrap();
+        assert_eq!(store.liveness("07", &key).await.unwrap(), Liveness::Gone(None));
+    }
 
     #[tokio::test]
     async fn an_owner_is_alive_while_it_holds_the_lock_or_renews_whatever_its_clock_says() {

@@ -21,7 +21,7 @@ pub(super) struct Claim {
     /// The object that this node renews.
     pub(super) own: Option<Owner>,
     pub(super) lock: Option<OwnerLock>,
-    /// The object that it took over. Some stores never let it be replaced.
+    /// The owner that it took over from, which stays the newest while renewals fail.
     pub(super) previous: Option<Owner>,
     /// The last renewal failed.
     pub(super) is_unwritten: bool,
@@ -128,6 +128,8 @@ impl Writer<'_> {
         if claim.own.is_none() {
             claim.own = Some(self.new_owner(found.as_ref()));
         }
+        // The checks above take time, in which another writer may have used the next name.
+        self.owner().await?;
         // The directory may have been replaced, and its lock file with it.
         (claim.previous, claim.lock) = (found, None);
         self.renew(claim).await;

@@ -3,16 +3,17 @@
 use super::ownership::{Claim, Writer};
 use super::{BackupError, Saving};
 use crate::config::BackupConfig;
+use node_domain::operation::MAINTENANCE_LEVEL;
 use std::sync::Arc;
 use std::time::Duration;
-use storage_backup::Owner;
+use storage_backup::{Owner, StoreError};
 use storage_crypto::entropy::random;
 use storage_crypto::hex;
 use tokio::time::{sleep, timeout};
 
-/// Each renewal is a billed request, and a version in a versioned bucket.
+/// Each renewal is a billed request.
 const RENEW_EVERY: Duration = Duration::from_secs(10);
-/// Google Cloud Storage allows one write a second to an object.
+/// Google Cloud Storage allows one write a second to the legacy object.
 const RENEW_EVERY_MIN: Duration = Duration::from_secs(1);
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -24,6 +25,7 @@ impl Saving {
         self.engine.conduit.published().started().await;
         while tracker.config.to.is_some() {
             role.mark_unchanged();
+            let mut is_owner = false;
             if !(tracker.replica.leads() && tracker.is_active()) {
                 self.place.claim.lock().await.give_up();
             } else if tracker.replica.read_barrier().await.is_err() {
@@ -31,8 +33,18 @@ impl Saving {
             } else if let Err(error) = self.renew().await {
                 // The regular check meets the same error, and reports it.
                 tracing::debug!(%error, "the owner object was not renewed");
+            } else {
+                is_owner = true;
             }
+            // It runs during the pause, so that a slow deletion never delays a renewal.
+            let pruning = async {
+                if let Err(error) = self.prune_owner_records().await {
+                    tracing::debug!(%error, "old owner records were not deleted");
+                }
+                std::future::pending::<()>().await;
+            };
             tokio::select! {
+                () = pruning, if is_owner => {}
                 () = sleep(renew_every(&tracker.config)) => {}
                 Ok(()) = role.changed() => {}
             }
@@ -48,10 +60,15 @@ impl Saving {
             let own = own?;
             let writer = self.place.writer(&self.engine, &*self.audit).await.ok()?;
             writer.owner().await.ok()?.filter(|found| found.writer == own.writer)?;
-            writer.store.put_owner(&Owner { is_released: true, ..own }, &self.engine.sealing.signer()).await.ok()
+            writer.put_owner(&Owner { is_released: true, ..own }).await.ok()
         };
         // Without it, the lease runs out.
         let _ = timeout(RELEASE_TIMEOUT, releasing).await;
+    }
+
+    async fn prune_owner_records(&self) -> Result<(), BackupError> {
+        let writer = self.place.writer(&self.engine, &*self.audit).await?;
+        Ok(writer.store.prune_owner_records(&writer.cluster).await?)
     }
 
     async fn renew(&self) -> Result<(), BackupError> {
@@ -85,7 +102,17 @@ impl Writer<'_> {
         hex::encode(&bytes)
     }
 
-    /// A failure is only a warning, because backups must go on in a store that replaces no object.
+    async fn put_owner(&self, owner: &Owner) -> Result<(), StoreError> {
+        let (level, signer) = (self.engine.view().state.members().level(), self.engine.sealing.signer());
+        // Up to this level, a member may run 0.4.0. A cluster that was just founded has level 0.
+        if (1..=MAINTENANCE_LEVEL).contains(&level) {
+            Box::pin(self.store.put_legacy_owner(owner, &signer)).await
+        } else {
+            Box::pin(self.store.put_owner(owner, &signer)).await
+        }
+    }
+
+    /// A failure is only a warning, because backups must go on.
     pub(super) async fn renew(&self, claim: &mut Claim) {
         let Some(own) = &mut claim.own else { return };
         if claim.lock.is_none() {
@@ -96,11 +123,11 @@ impl Writer<'_> {
         own.renewals += 1;
         own.renewed_us = self.place.clock.as_ref().map_or(0, |clock| clock.now().0);
         own.locked_on = claim.lock.as_ref().map(|lock| lock.boot_id.clone());
-        let written = self.store.put_owner(own, &self.engine.sealing.signer()).await;
+        let written = self.put_owner(own).await;
         let renewed = written.is_ok().then_some((own.revision, own.renewed_us));
         claim.is_unwritten = written.is_err();
         let warning = written.err().map(|error| {
-            format!("the owner object cannot be renewed, so a restore cannot tell that this cluster runs (an immutable bucket needs versioning): {error}")
+            format!("the owner object cannot be renewed, so a restore may not notice that this cluster runs: {error}")
         });
         self.engine.backup.progress.send_modify(|progress| (progress.renewed, progress.owner_warning) = (renewed, warning));
     }

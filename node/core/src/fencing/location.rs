@@ -77,7 +77,7 @@ impl Fence {
         let (cluster, signer) = (hex::encode(&self.engine.sealing.cluster()), self.engine.sealing.signer().public().to_string());
         // Taken first, so that the object is at least as new.
         let renewed = self.engine.backup.progress().renewed;
-        let reading = async { Ok::<_, BackupError>(self.place.store().await?.owner(&cluster, &signer).await?) };
+        let reading = async { Ok::<_, BackupError>(self.place.store().await?.poll_owner(&cluster, &signer).await?) };
         let read = timeout(TIMEOUT, reading).await;
         let problem = match &read {
             Err(_) => Some("it does not answer".to_owned()),

@@ -54,7 +54,7 @@ impl Store {
     /// When the store cannot be read.
     pub async fn whole_set(&self) -> Result<BackupSet, StoreError> {
         // In this order, every listed file finds the snapshot that it builds on.
-        let continuous = self.objects_from(CONTINUOUS_FOLDER, "", usize::MAX).await?;
+        let continuous = self.continuous_objects().await?;
         self.with_snapshots(continuous).await
     }
 

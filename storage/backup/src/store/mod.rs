@@ -11,6 +11,8 @@ mod file_owner;
 mod gcs;
 mod listing;
 mod objects;
+mod owner_cursor;
+mod owner_log;
 #[cfg(feature = "s3")]
 mod s3;
 #[cfg(test)]
@@ -22,6 +24,7 @@ mod verification;
 pub use abandoned::Abandoned;
 pub use listing::CONTINUOUS_FILES_MAX;
 pub use objects::ObjectVersion;
+pub(crate) use owner_cursor::OwnerObjects;
 pub use verification::LocalCopy;
 pub(crate) use verification::temporary_directory;
 
@@ -114,6 +117,7 @@ pub struct Store {
     unpacked: Option<Arc<tempfile::TempDir>>,
     cache: Arc<parking_lot::Mutex<listing::Cache>>,
     lists: Arc<parking_lot::Mutex<abandoned::ListCache>>,
+    owners: Arc<parking_lot::Mutex<owner_cursor::OwnerCursors>>,
 }
 
 impl Store {
@@ -151,7 +155,16 @@ impl Store {
     }
 
     fn new(objects: Arc<dyn ObjectStore>, prefix: Location, place: String) -> Store {
-        Store { objects, prefix, place, directory: None, unpacked: None, cache: Arc::default(), lists: Arc::default() }
+        Store {
+            objects,
+            prefix,
+            place,
+            directory: None,
+            unpacked: None,
+            cache: Arc::default(),
+            lists: Arc::default(),
+            owners: Arc::default(),
+        }
     }
 
     #[cfg(not(feature = "s3"))]

@@ -102,15 +102,7 @@ mod timed {
         for number in 0..ENTRIES {
             far.put(&Location::from(format!("{number}.{ENTRY_EXTENSION}")), "no entry".into()).await.unwrap();
         }
-        let store = Store {
-            objects: Arc::new(far),
-            prefix: Location::default(),
-            place: "far".to_owned(),
-            directory: None,
-            unpacked: None,
-            cache: Arc::default(),
-            lists: Arc::default(),
-        };
+        let store = Store::new(Arc::new(far), Location::default(), "far".to_owned());
         let begun = Instant::now();
         assert_eq!(store.set().await.unwrap().bad.len(), ENTRIES as usize);
         assert!(begun.elapsed() < ENTRIES * ANSWER / 2, "they were read one after the other: {:?}", begun.elapsed());
