@@ -53,7 +53,7 @@ impl Store {
     /// # Errors
     /// When the store refuses.
     pub async fn put_name(&self, name: &SnapshotName) -> Result<(), StoreError> {
-        self.write_object(&name.object(), format!("{}\n", name.file).into_bytes()).await
+        self.write_unless_stored(&name.object(), format!("{}\n", name.file).into_bytes()).await
     }
 
     /// Removes a name.

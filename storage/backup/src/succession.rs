@@ -168,7 +168,7 @@ impl Store {
     /// # Errors
     /// When the store refuses.
     pub async fn put_succession(&self, record: &Succession, signer: &Signer) -> Result<(), StoreError> {
-        self.write_object(&format!("{}/{}{EXTENSION}", folder(&record.cluster), record.epoch), record.sign(signer)).await
+        self.write_unless_stored(&format!("{}/{}{EXTENSION}", folder(&record.cluster), record.epoch), record.sign(signer)).await
     }
 }
 

@@ -71,7 +71,7 @@ async fn store(place: &Place, note: &Checkpoint) -> Result<(), String> {
     let store = place.store().await.map_err(|error| error.to_string())?;
     let origin = note.head.origin;
     for name in [&format!("e{}-r{}/{:020}.checkpoint", origin.epoch, origin.first, note.head.last()), LATEST] {
-        store.write_object(name, note.to_string().into_bytes()).await.map_err(|error| error.to_string())?;
+        store.write_unless_stored(name, note.to_string().into_bytes()).await.map_err(|error| error.to_string())?;
     }
     Ok(())
 }

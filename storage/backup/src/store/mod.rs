@@ -248,7 +248,9 @@ impl Store {
     /// # Errors
     /// When the store refuses.
     pub async fn put_entry(&self, entry: &Entry, signed: Vec<u8>) -> Result<(), StoreError> {
-        self.write_object(&entry.name(), signed).await
+        let name = entry.name();
+        // Each continuous upload is encrypted anew, and so has a new name.
+        if entry.is_continuous { self.write_object(&name, signed).await } else { self.write_unless_stored(&name, signed).await }
     }
 
     /// Puts a file of this machine beside the set. It is there whole or not at all.
@@ -272,6 +274,10 @@ impl Store {
     }
 
     async fn upload(&self, from: &Path, name: &str, mut progress: impl FnMut(u64) + Send) -> Result<(), StoreError> {
+        // A retry finds the file of the earlier attempt, which an immutable container would refuse to replace.
+        if Box::pin(self.equals_file(name, from)).await == Some(true) {
+            return Ok(());
+        }
         let disk = |cause| StoreError::Disk { doing: "read", path: from.to_owned(), cause };
         let mut file = tokio::fs::File::open(from).await.map_err(disk)?;
         let part_bytes = PART_BYTES.max(file.metadata().await.map_err(disk)?.len() / UPLOAD_PARTS_MAX);

@@ -1,9 +1,11 @@
 //! Small objects in folders beside the set: copies of audit records, and names of snapshots.
 
-use super::{Store, StoreError};
+use super::{PART_BYTES, Store, StoreError};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use object_store::{ObjectMeta, ObjectStoreExt};
+use std::path::Path;
+use tokio::io::AsyncReadExt;
 
 /// What changes when an object is written again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +76,32 @@ impl Store {
         self.objects.put(&self.location(name), bytes.into()).await.map_err(self.failed("write", name))?;
         self.give_to_service(name).await;
         Ok(())
+    }
+
+    /// As [`write_object`](Store::write_object), where an earlier attempt or another node may have stored the same contents.
+    ///
+    /// # Errors
+    /// When the store refuses.
+    pub async fn write_unless_stored(&self, name: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
+        // Credentials may allow only writing.
+        let stored = self.read_if_present(name, bytes.len() as u64).await.ok().flatten();
+        if stored.as_deref() == Some(bytes.as_slice()) { Ok(()) } else { self.write_object(name, bytes).await }
+    }
+
+    /// Whether an object has the contents of a local file. `None` if either cannot be read.
+    pub(super) async fn equals_file(&self, name: &str, path: &Path) -> Option<bool> {
+        let (size, location) = (self.describe(name).await.ok()??.size, self.location(name));
+        let mut file = tokio::fs::File::open(path).await.ok()?;
+        for start in (0..size).step_by(PART_BYTES as usize) {
+            let stored = self.objects.get_range(&location, start..size.min(start + PART_BYTES)).await.ok()?;
+            let mut local = vec![0_u8; stored.len()];
+            file.read_exact(&mut local).await.ok()?;
+            if stored != local {
+                return Some(false);
+            }
+        }
+        let local_size = file.metadata().await.ok()?.len();
+        Some(local_size == size)
     }
 
     /// Reads an object into memory. The caller has checked its size in a listing.

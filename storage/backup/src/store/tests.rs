@@ -58,6 +58,21 @@ async fn a_second_copy_of_a_file_gets_the_same_verdict() {
     assert_eq!(store.checked_copy(&entry, scratch.path()).await.unwrap().unwrap_err(), first);
 }
 
+#[tokio::test]
+async fn a_repeated_upload_replaces_only_a_damaged_file() {
+    let store = Store::new(Arc::new(InMemory::new()), Location::default(), "bucket".to_owned());
+    let (file, entry) = (tempfile::NamedTempFile::new().unwrap(), full(1));
+    std::fs::write(file.path(), "records").unwrap();
+    store.write_object(&entry.path(), b"damaged".to_vec()).await.unwrap();
+    let mut listings = Vec::new();
+    for _ in 0..2 {
+        store.put(file.path(), &entry, b"manifest".to_vec(), |_| ()).await.unwrap();
+        listings.push(store.list_snapshots().await.unwrap());
+    }
+    assert_eq!(listings[0], listings[1]);
+    assert_eq!(store.read_object(&entry.path()).await.unwrap(), "records");
+}
+
 #[test]
 fn what_a_store_answers_is_told_without_its_markup() {
     let said =
