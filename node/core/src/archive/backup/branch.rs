@@ -80,14 +80,17 @@ impl Archive {
         self.engine.check_live()?;
         let file = CopyFile { node: Some(node), ..CopyFile::parse(name, 0).ok_or_else(|| not_exported(node))? };
         let key = self.copy_key();
-        let checked = raft::offload(move || file.decrypt(&key, &contents).map(|_| contents.to_vec())).await;
-        let contents = checked.ok().and_then(Result::ok).ok_or_else(|| not_exported(node))?;
+        let checked = raft::offload(move || file.decrypt(&key, &contents).map(|block| (block, contents.to_vec()))).await;
+        let (block, contents) = checked.ok().and_then(Result::ok).ok_or_else(|| not_exported(node))?;
         if !self.has_place() {
             return Err(Refused::failed_precondition(
                 "branches are kept in the backup location: set backup.to on the live nodes",
             ));
         }
         let store = self.place.store().await.map_err(|error| Refused::Later(error.to_string()))?;
+        if self.stored_copy(&store, file, &block).await.is_some() {
+            return Ok(());
+        }
         store
             .write_object(&file.path(&self.engine.sealing.cluster()), contents)
             .await

@@ -28,12 +28,23 @@ impl Archive {
     pub(super) async fn write_copy(&self, store: &Store, epoch: u32, block: Block) -> Result<CopyFile, String> {
         self.engine.check_live().map_err(|why| why.to_string())?;
         let file = CopyFile { first: block.first_seq, last: block.next_seq() - 1, epoch, node: None, bytes: 0 };
+        if let Some(stored) = self.stored_copy(store, file, &block).await {
+            return Ok(stored);
+        }
         let (key, sealing) = (self.copy_key(), self.engine.sealing.clone());
         let encrypt = move || file.encrypt(&key, &block, sealing.entropy());
         let contents = raft::offload(encrypt).await.map_err(|error| error.to_string())?;
         let bytes = contents.len() as u64;
         store.write_object(&file.path(&self.engine.sealing.cluster()), contents).await.map_err(|error| error.to_string())?;
         Ok(CopyFile { bytes, ..file })
+    }
+
+    /// The file, if another node or an earlier attempt has already stored this block in it.
+    pub(super) async fn stored_copy(&self, store: &Store, file: CopyFile, block: &Block) -> Option<CopyFile> {
+        let version = store.object_version(&file.path(&self.engine.sealing.cluster())).await.ok()??;
+        let file = CopyFile { bytes: version.bytes, ..file };
+        let stored = self.read_copy(store, file).await.ok()?;
+        (stored == *block).then_some(file)
     }
 
     /// Reads a file. A member of this cluster wrote its records, but they may be those of another epoch.
