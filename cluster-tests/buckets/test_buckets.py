@@ -13,7 +13,7 @@ from unittest import mock, skipUnless
 from support import Case, testkit, until
 from testkit import buckets
 
-RELEASE = "c2d100c9"
+RELEASE = "e90013cc"
 
 
 class Bucket(Case):
@@ -112,6 +112,10 @@ class Google(Conformance, Bucket):
 class ObjectLock(Conformance, Bucket):
     server, tool = buckets.MinIO, "minio"
 
+    def test_a_lost_cluster_is_restored_with_its_audit_log(self):
+        super().test_a_lost_cluster_is_restored_with_its_audit_log()
+        self.assertEqual(self.store.replaced(), [])
+
     @skipUnless(shutil.which("aws") and shutil.which("jq"), "NOT CHECKED: recovery of deleted backups; it needs aws and jq")
     def test_deleted_and_overwritten_backups_are_recovered_as_the_manual_says(self):
         live = self.cluster()
@@ -136,6 +140,8 @@ class ObjectLock(Conformance, Bucket):
         live = self._create(3, f"backup.to={self.location}", programs=old)
         live.start()
         live.programs = testkit.BIN
+        spare = self._create(1, first=5, flags=["--around", str(live.seal)], programs=old)
+        preview = ["restore", "--config", spare.config(5), "--from", self.location, "--dry-run", "--json"]
         for node in (None, *live.ids):
             if node:
                 live.kill(node)
@@ -144,7 +150,12 @@ class ObjectLock(Conformance, Bucket):
                 if live.leader() != node:
                     live.run("cluster", "transfer-leader", str(node))
             live.settled(saved=live.put("app/key", f"upgraded {node}"))
-            copy = self.restore(live, "--test-copy")
+            # The last upgrade raises the feature level beyond what the old program reads.
+            if node != live.ids[-1]:
+                seen = subprocess.check_output([old / "holdfastd", *preview], env=spare.variables, timeout=60)
+                self.assertEqual(json.loads(seen)["role"], "test-copy")
+            copy = self.restore(live)
+            self.assertEqual(copy.report["role"], "test-copy")
             self.assertEqual(copy.get("app/key"), f"upgraded {node}")
             copy.stop()
         live.run("audit", "verify", "--all-nodes")

@@ -56,6 +56,9 @@ class BucketWithoutDeletion(Case):
         self.location, self.variables = self.store.location, self.store.variables
         self.enterContext(mock.patch.dict(os.environ, self.variables))
 
+    def tearDown(self):
+        self.assertEqual(self.store.replaced(), [], "a backup never overwrites an object")
+
     @slow
     def test_reverted_disks_are_backed_up_and_both_histories_restore(self):
         live = self.cluster(*FAST)
@@ -66,7 +69,6 @@ class BucketWithoutDeletion(Case):
             live.run("snapshot", "save")
         live.settled(saved=live.put("app/key", "abandoned"))
         live.stop()
-        before = {name: found for name, found in self.store.objects.items() if not name.endswith("/owner")}
 
         self.revert(live, disks)
         live.settled(saved=live.put("app/key", "current"))
@@ -75,17 +77,23 @@ class BucketWithoutDeletion(Case):
         self.assertEqual(code, 0, report)
         (aside,) = set(re.findall(r"gs://\S+/abandoned/\w+", live.alerts()))
         self.assertEqual(self.restore(live, "--test-copy", location=aside).get("app/key"), "abandoned")
-        self.assertEqual([name for name, found in before.items() if self.store.objects[name] != found], [])
 
     @slow
-    def test_backups_go_on_where_no_object_can_be_replaced(self):
-        live = self.cluster(*FAST)
+    def test_an_immutable_bucket_shows_whether_its_owner_runs(self):
         self.store.refuses = lambda method, name: method not in ("GET", "HEAD") and name in self.store.objects
+        live = self.cluster(*FAST)
+        live.run("snapshot", "save")
         live.stop()
+        # A lifecycle rule expires the continuous backup while the cluster is down.
+        with self.store.lock:
+            self.store.objects = {name: found for name, found in self.store.objects.items() if "/continuous/" not in name}
         live.start()
-        record = live.put("app/key", "value")
-        until("the change is saved", lambda: live.restorable()[1] >= record, pause=0.5)
-        self.assertIn("owner object cannot be renewed", live.indicator("backup")["says"])
+        live.settled(saved=live.put("app/key", "value"))
+        self.assertEqual(self.restore(live).report["role"], "test-copy")
+        live.stop()
+        successor = self.restore(live)
+        self.assertEqual((successor.report["role"], successor.get("app/key")), ("live", "value"))
+        successor.settled(saved=successor.put("app/key", "next"))
 
     def add_old_files(self):
         """Five pages in each folder. They sort before the real files, and are never read."""

@@ -28,6 +28,7 @@ class FakeGoogleStorage(ThreadingHTTPServer):
         # The method or LIST, the name, and how many requests it would take with pages of 1,000 names.
         self.requests: list[tuple[str, str, int]] = []
         self.refuses: Callable[[str, str], bool] = lambda method, name: False
+        self._replaced: list[str] = []
         self.lock = threading.Lock()
         address = f"127.0.0.1:{self.server_port}"
         self.variables = {"HOLDFAST_GCS_ENDPOINT": f"http://{address}", "GCE_METADATA_HOST": address, "GCE_METADATA_IP": address}
@@ -36,6 +37,10 @@ class FakeGoogleStorage(ThreadingHTTPServer):
 
     def start(self) -> None:
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def replaced(self) -> list[str]:
+        """The names that were written while they existed, also if that was refused."""
+        return self._replaced
 
     def remove(self) -> None:
         self.shutdown()
@@ -73,6 +78,8 @@ class _Handler(BaseHTTPRequestHandler):
         if not name:
             return self._list(query) if self.command == "GET" else _error(501, "NotImplemented")
         self.store.requests.append((self.command, name, 1))
+        if self.command in ("PUT", "POST") and name in self.store.objects:
+            self.store.replaced().append(name)
         if self.store.refuses(self.command, name):
             return _error(403, "AccessDenied")
         return self._write(name, query, sent) if self.command in ("PUT", "POST") else self._read_or_delete(name)

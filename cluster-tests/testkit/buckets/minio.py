@@ -2,7 +2,9 @@
 
 import base64
 import hashlib
+import re
 import subprocess
+from collections import Counter
 
 from ..processes import TOOLS
 from ..server import Server
@@ -38,6 +40,12 @@ class MinIO(Server):
         self.request("PUT", "backups", b"", "x-amz-bucket-object-lock-enabled: true")
         self.request("PUT", "backups?object-lock=", RETENTION)
         assert "COMPLIANCE" in self.request("GET", "backups?object-lock="), "the bucket has no default retention"
+
+    def replaced(self) -> list[str]:
+        """The names that have several versions."""
+        names = re.findall("<Version>.*?<Key>(.*?)</Key>", self.request("GET", "backups?versions="))
+        assert names, "the bucket lists no versions"
+        return [name for name, count in Counter(names).items() if count > 1]
 
     def request(self, method: str, path: str, body: bytes = b"", *headers: str) -> str:
         """The body of the answer to a signed request."""
