@@ -20,7 +20,7 @@ const REPLICA_LAG_MAX_US: u64 = 300_000_000;
 
 impl Fence {
     /// Returns why the node is fenced. `downtime_us` lasts from its last record to this start.
-    pub(super) async fn watch_location(&self, mut downtime_us: Option<Range<u64>>) -> String {
+    pub(super) async fn watch_location(&self, downtime_us: Option<Range<u64>>) -> String {
         if self.place.setting().is_none() {
             return std::future::pending().await;
         }
@@ -35,9 +35,12 @@ impl Fence {
             if (is_foreign || is_leaderless || Instant::now() >= list_at)
                 && let Some(stored) = self.stored(TIMEOUT).await
             {
-                let down_us = downtime_us.take().or(is_leaderless.then(|| self.engine.view().state.stamp().0..u64::MAX));
-                if let Err(reason) = self.obey(&stored, down_us).await {
-                    return reason;
+                // The downtime applies to every listing, because the first ones may have shown an empty mount point.
+                let leaderless_us = is_leaderless.then(|| self.engine.view().state.stamp().0..u64::MAX);
+                for down_us in [downtime_us.clone(), leaderless_us] {
+                    if let Err(reason) = self.obey(&stored, down_us).await {
+                        return reason;
+                    }
                 }
                 if self.replica.leads() {
                     self.report_rival(&stored, &mut reported).await;
