@@ -178,7 +178,7 @@ impl Node {
         tasks::watch(&mut others, &opened.materializer, &opened.stores);
         let backups = parts::open_backups(&config, &ambient, &local, &opened, &replica, &channels)?;
         let (holdings, silence) = (parts::holdings(&local, &opened), Arc::<Silence>::default());
-        let greetings = Greetings::new((&config, &ambient.disk, &published), &clock, &replica, &channels);
+        let greetings = Greetings::new((&config, &ambient.disk, &published), &local.sealing, &clock, &replica, &channels);
         let standbys = Standbys::new(&replica, &published, &channels);
         let promoter = parts::promoter(&config, &ambient, &opened, &replica, &channels, &gate);
         let routes =
@@ -194,14 +194,15 @@ impl Node {
         let rotation = Arc::new(Rotation::new(holdings, peers, replica.clone(), engine.clone(), seal_desk.keeper().clone()));
         tasks::watch_logs(&config, &ambient, &replica, (acknowledged, engine.clone()), &mut others);
         node_services::tasks::start(Managed::new(&engine, &replica, &rotation, &config), &mut others, &stop_clients);
-        tasks::keep_time_and_places(&config, &ambient, greetings, &clock, &mut others, &stop_peers);
+        tasks::keep_time_and_places(&config, &ambient, greetings.clone(), &clock, &mut others, &stop_peers);
         let features = tasks::start_features(&config, (&ambient, &local), &replica, &door, &mut others, &stop_peers)?;
-        let health = parts::open_health((&config, &clock), &opened, (&door, &features), (&replica, &standbys), &certificates);
+        let saving = parts::open_saving(&config, &local, backups, &door);
+        let health =
+            parts::open_health((&config, &clock), &opened, (&door, &features), (&greetings, &standbys, &saving), &certificates);
         tasks::watch_standbys(&standbys, awaited, &engine, &mut others, &stop_peers);
         tasks::start_managers(&ambient, &replica, &door, (&health, &silence), &mut others, &stop_peers);
         tasks::keep_certificates(&certificates, &ambient, &door, &mut others, &stop_peers);
         mending::start(&config, &ambient, (&opened, &door), &replica, &mut others, &stop_peers);
-        let saving = Arc::new(Saving::new(backups, engine, door.archive.place(), door.archive.clone()));
         tasks::save_by_itself(&config, &ambient, &saving, &replica, &mut others, (&stop_clients, &stop_peers));
         tasks::watch_concerns((&health, &saving), &replica, &mut others, &stop_peers);
         features.attach(&parts::for_features(&config, &health, &saving, &seal_desk));

@@ -17,7 +17,8 @@ pub(crate) const KIT_EXAMPLES: &str = "Examples:
     --node id=2,zone=b,client=10.0.0.2:7100,peer=10.0.0.2:7200 \\
     --node id=3,zone=c,client=10.0.0.3:7100,peer=10.0.0.3:7200";
 
-pub(crate) const RESTORE_STEPS: &str = "First create new nodes from a directory with the old seal.json and seal.key.
+pub(crate) const RESTORE_STEPS: &str = "On a machine with the package, use `holdfast install --restore` instead.
+Otherwise, first create new nodes from a directory with the old seal.json and seal.key.
 Use node ids that the old cluster never had. This prints the restore command:
 
   holdfastd kit --out new --around SEAL_DIRECTORY \\
@@ -111,6 +112,13 @@ pub(crate) fn make_kit(
     }
     if !add {
         say(&format!("export HOLDFAST_CONFIG={}/client.toml", out.display()));
+    }
+    Ok(())
+}
+
+pub(crate) fn add_invited_nodes(out: &Path, nodes: &[NodePlan], export: &Path) -> Result<(), Failure> {
+    for node in nodes {
+        kit::add_invited_node(out, node, export).map_err(failed)?.iter().for_each(|note| say(&format!("# {note}")));
     }
     Ok(())
 }

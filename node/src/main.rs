@@ -80,6 +80,9 @@ enum Subcommands {
         /// Add the named nodes to an existing kit
         #[arg(long, requires = "nodes")]
         add: bool,
+        /// With --add: a file with the running cluster's settings and seal; `holdfast cluster invite` gives it
+        #[arg(long, hide = true, requires = "add")]
+        cluster_settings: Option<PathBuf>,
         /// Add the files that all read nodes share to an existing kit; give the names by which clients reach them with --name
         #[arg(long, conflicts_with_all = ["add", "around", "nodes", "seal", "port", "renew"])]
         read_nodes: bool,
@@ -160,6 +163,9 @@ enum Subcommands {
     /// Restore a lost cluster from its snapshots, starting with this node, whose data directory must be empty
     #[command(after_help = kit_command::RESTORE_STEPS)]
     Restore(restore_command::Restore),
+    /// Restore into a new kit; `holdfast install --restore` runs this
+    #[command(hide = true)]
+    RestoreKit(restore_command::RestoreKit),
 }
 
 /// What a kit has to unseal its nodes with.
@@ -202,12 +208,15 @@ fn main() -> ExitCode {
         Subcommands::Kit { out, read_nodes: true, names, public, .. } => {
             public.install_after(&out, &[raft::READ_NODE_IDS.start], || add_read_nodes(&out, &names))
         }
-        Subcommands::Kit { out, nodes, port, add, around, like, seal, names, public, set, .. } => {
+        Subcommands::Kit { out, nodes, port, add, cluster_settings, around, like, seal, names, public, set, .. } => {
             let nodes = if nodes.is_empty() { NodePlan::local(3, port) } else { nodes };
             let ids: Vec<u64> = nodes.iter().map(|node| node.id).collect();
             public.install_after(&out, &ids, || {
                 kit::check_overrides(&nodes, &set).map_err(usage)?;
-                make_kit(&out, &nodes, add, around.as_deref().map(|around| (around, like.as_deref())), seal)?;
+                match &cluster_settings {
+                    Some(export) => kit_command::add_invited_nodes(&out, &nodes, export)?,
+                    None => make_kit(&out, &nodes, add, around.as_deref().map(|around| (around, like.as_deref())), seal)?,
+                }
                 kit::apply_overrides(&out, &ids, &set).and_then(|()| kit::cover_public_url(&out, &ids)).map_err(failed)?;
                 kit::add_names(&out, &ids, &names).map_err(failed)
             })
@@ -218,6 +227,7 @@ fn main() -> ExitCode {
         Subcommands::Inspect { config, unseal_stdin } => inspect(&config, unseal_stdin),
         Subcommands::Recover(command) => command.run(),
         Subcommands::Restore(command) => command.run(),
+        Subcommands::RestoreKit(command) => command.run(),
         Subcommands::SetAside(command) => command.run(),
     };
     node::logging::end(done.as_ref().err().map(|failure| failure.what.as_str()));

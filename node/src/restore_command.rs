@@ -1,9 +1,9 @@
-//! `holdfastd restore` and `holdfastd recover`.
+//! `holdfastd restore`, `restore-kit` and `holdfastd recover`.
 
-use crate::{Failure, failed, offline, runtime, say, usage};
+use crate::{Failure, failed, offline, read_texts, runtime, say, usage, variables};
 use node::boot::Ambient;
 use node::kit::NodePlan;
-use node::restore::{self, Holding, Intent, Point, RecoverOptions, Wish};
+use node::restore::{self, Holding, Intent, NewKit, Point, RecoverOptions, Wish};
 use node::restore_summary::{activation, describe};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -14,6 +14,45 @@ pub(crate) struct Restore {
     /// Settings of the node, with the cluster's old seal file
     #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
     config: PathBuf,
+    #[command(flatten)]
+    source: Source,
+    /// Another node of the new cluster, an empty one: id=5,zone=b,client=10.0.0.5:7100,peer=10.0.0.5:7200 (repeatable)
+    #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
+    nodes: Vec<NodePlan>,
+    /// A kit whose nodes with this node's id or higher become the members
+    #[arg(long)]
+    kit: Option<PathBuf>,
+    /// File to create for the new root token (default: root-token beside the settings file)
+    #[arg(long)]
+    token_file: Option<PathBuf>,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct RestoreKit {
+    #[command(flatten)]
+    source: Source,
+    /// The earlier kit
+    #[arg(long)]
+    kit: PathBuf,
+    /// An existing directory, whose `kit` is created or replaced
+    #[arg(long)]
+    work: PathBuf,
+    /// The new node; its id is replaced
+    #[arg(long, value_parser = NodePlan::parse)]
+    node: NodePlan,
+    /// Override one setting (repeatable)
+    #[arg(long)]
+    set: Vec<String>,
+    /// Where the service keeps its settings
+    #[arg(long)]
+    settings_directory: PathBuf,
+}
+
+#[derive(clap::Args)]
+struct Source {
     /// Where the snapshots are: a directory, or an s3://, gs:// or az:// URL
     #[arg(long)]
     from: String,
@@ -26,15 +65,6 @@ pub(crate) struct Restore {
     /// Restore the snapshot with this name
     #[arg(long, conflicts_with_all = ["at_revision", "at_time"])]
     name: Option<String>,
-    /// Another node of the new cluster, an empty one: id=5,zone=b,client=10.0.0.5:7100,peer=10.0.0.5:7200 (repeatable)
-    #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
-    nodes: Vec<NodePlan>,
-    /// A kit whose nodes with this node's id or higher become the members
-    #[arg(long)]
-    kit: Option<PathBuf>,
-    /// File to create for the new root token (default: root-token beside the settings file)
-    #[arg(long)]
-    token_file: Option<PathBuf>,
     /// Check everything and show what would be restored, without writing anything
     #[arg(long)]
     dry_run: bool,
@@ -49,9 +79,6 @@ pub(crate) struct Restore {
     /// Read unseal shares or the passphrase from standard input, one per line
     #[arg(long)]
     unseal_stdin: bool,
-    /// Print the result as JSON
-    #[arg(long)]
-    json: bool,
 }
 
 #[derive(clap::Args)]
@@ -98,21 +125,49 @@ impl Role {
     }
 }
 
-impl Restore {
-    pub(crate) fn run(self) -> Result<(), Failure> {
-        let wish = Wish {
-            from: self.from,
+impl Source {
+    fn wish(&self, token_file: PathBuf) -> Result<Wish, Failure> {
+        Ok(Wish {
+            from: self.from.clone(),
             at: parse_point(self.at_revision, self.at_time.as_deref())?,
-            name: self.name,
-            others: self.nodes,
-            kit: self.kit,
-            token_file: self.token_file.unwrap_or_else(|| self.config.with_file_name("root-token")),
+            name: self.name.clone(),
+            others: Vec::new(),
+            kit: None,
+            token_file,
             dry_run: self.dry_run,
             intent: self.role.intent(),
             epoch: self.epoch,
             reapply: !self.no_reapply,
-        };
-        run_restore(&self.config, &wish, self.unseal_stdin, self.json)
+        })
+    }
+}
+
+impl Restore {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let token_file = self.token_file.unwrap_or_else(|| self.config.with_file_name("root-token"));
+        let wish = Wish { others: self.nodes, kit: self.kit, ..self.source.wish(token_file)? };
+        run_restore(&self.config, &wish, self.source.unseal_stdin, self.json)
+    }
+}
+
+impl RestoreKit {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let RestoreKit { source, kit, work, node, set, settings_directory } = self;
+        let (out, started) = (work.join("kit"), Instant::now());
+        let (wish, texts) = (source.wish(out.join("root-token"))?, if source.unseal_stdin { read_texts()? } else { Vec::new() });
+        // The process of a killed `holdfast install` may still be writing here.
+        let _lock = std::fs::File::create(work.join("lock")).and_then(|file| file.lock().map(|()| file)).map_err(failed)?;
+        if out.exists() {
+            std::fs::remove_dir_all(&out).map_err(failed)?;
+        }
+        let new = NewKit { kit, out, node, overrides: set, variables: variables().collect(), settings_directory };
+        let (mut report, notes) = block_on(new.restore(&Ambient::real(), texts, wish, &mut |_, _, _| ()))?.map_err(failed)?;
+        // The kit is still to be moved.
+        report.token_file = None;
+        let summary = describe(&report, started.elapsed().as_secs_f64());
+        say(&serde_json::json!({ "node_id": report.members.first(), "report": report, "summary": summary, "notes": notes })
+            .to_string());
+        Ok(())
     }
 }
 

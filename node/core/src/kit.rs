@@ -6,29 +6,35 @@
 mod adding;
 mod around;
 mod ca;
+mod invitation;
 mod issuing;
 mod node_config;
 mod overrides;
 mod plan;
 mod public_certificate;
 mod read_nodes;
+mod seal_copies;
 
 pub use crate::certificates::PublicCertificate;
+pub(crate) use adding::settings_there;
 pub use around::create_around;
+pub(crate) use around::create_restored;
 pub use ca::replace_ca;
+pub use invitation::add_invited_node;
 pub use issuing::{Renewed, add_names, renew, renew_for};
 pub use overrides::{apply_overrides, check_overrides, cover_public_url};
 pub use plan::NodePlan;
 pub use public_certificate::certificate_notes;
 pub use read_nodes::add_read_nodes;
+pub(crate) use seal_copies::SealCopies;
 
 use crate::bootstrap::{self, Bootstrap};
-use crate::config::Config;
+use crate::config::{CommonSettings, Config};
 use crate::engine::Sealing;
 use crate::engine::sealing::new_token;
 use crate::seal::custody::about;
 use crate::seal::setup_code::{self, SETUP_CODE_FILE};
-use crate::seal::{PLAN_FILE, founding};
+use crate::seal::{PLAN_FILE, Unsealed, founding};
 use issuing::{Issued, authority, issuer_of};
 use node_config::{client_settings, settings};
 use node_domain::ids::ClusterId;
@@ -152,20 +158,9 @@ fn write_authority(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>
 /// # Errors
 /// When the kit is not whole, or the node's directory exists.
 pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
-    check(std::slice::from_ref(node))?;
-    let (issuer, ca_pem) = issuer_of(directory)?;
-    let sealed = newest_seal(directory)?;
-    let own = settings(node);
-    let model = adding::settings_there(directory);
-    let own = model.clone().map_or(own.clone(), |other| adding::alike(own, other));
-    lay_out_with(directory, node, &issuer, &ca_pem, &own)?;
-    if let Some(model) = &model {
-        public_certificate::carry_over(directory, model, &node_directory(directory, node.id))?;
-    }
-    let client = directory.join("client.toml");
-    adding::add_address(&client, node).map_err(|cause| KitError::File { doing: "write", path: client, cause })?;
+    lay_out_added(directory, node)?;
     // Without a key file here the node comes by the cluster's seal file from another node: holdfast operator adopt.
-    let Some(sealed) = sealed else { return give_setup_code(directory, node) };
+    let Some(sealed) = newest_seal(directory)? else { return give_setup_code(directory, node) };
     let seal_text = zeroize::Zeroizing::new(read(sealed.join("seal.key"))?);
     let seal_file = read(sealed.join("seal.json"))?;
     let unusable = |error: SealFileError| KitError::Plan(format!("the kit's seal: {error}"));
@@ -174,6 +169,38 @@ pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     let (cluster, ring) = (file.cluster(), file.open(&seal_key).map_err(unusable)?);
     let keys = Keys { cluster, seal_text: &seal_text, identity_key: ring.identity(), seal_file: &seal_file, entropy: &OsEntropy };
     seal_node(directory, node, &keys)
+}
+
+/// The settings and certificates of an added node.
+fn lay_out_added(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
+    check(std::slice::from_ref(node))?;
+    let (issuer, ca_pem) = issuer_of(directory)?;
+    let own = settings(node);
+    let model = adding::settings_there(directory);
+    let own = model.clone().map_or(own.clone(), |other| adding::alike(own, other));
+    lay_out_with(directory, node, &issuer, &ca_pem, &own)?;
+    if let Some(model) = &model {
+        public_certificate::carry_over(directory, model, &node_directory(directory, node.id))?;
+    }
+    let client = directory.join("client.toml");
+    adding::add_address(&client, node).map_err(|cause| KitError::File { doing: "write", path: client, cause })
+}
+
+/// Replaces the common settings of the node in `home`.
+fn take_common(home: &Path, common: &CommonSettings) -> Result<(), KitError> {
+    let config = public_certificate::settings_in(home)?.with_common(common).map_err(|error| KitError::Plan(error.to_string()))?;
+    issuing::replace(&home.join("holdfast.toml"), config.to_toml().as_bytes(), 0o644)
+}
+
+/// Gives a node an opened seal of the kind `key-file`, and its identity.
+fn give_seal(directory: &Path, node: &NodePlan, Unsealed { file, key, ring }: &Unsealed) -> Result<(), KitError> {
+    let seal_text = zeroize::Zeroizing::new(storage_crypto::hex::encode(key.key().expose()));
+    let (cluster, seal_text) = (file.cluster(), seal_text.as_bytes());
+    seal_node(
+        directory,
+        node,
+        &Keys { cluster, seal_text, identity_key: ring.identity(), seal_file: &file.to_json(), entropy: &OsEntropy },
+    )
 }
 
 /// The node directory with the newest seal file and its key file, if the kit has keys.

@@ -3,7 +3,7 @@
 use node_areas::{Features, NodeParts};
 use node_core::ambient::{Ambient, BootError, failed};
 use node_core::archive::Archive;
-use node_core::backups::{BackupTracker, Backups, Place, Saving, backup_service};
+use node_core::backups::{BackupTracker, Backups, Place, Saving, SettingsBackup, backup_service};
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
 use node_core::config::Config;
@@ -71,6 +71,12 @@ pub(super) fn open_backups(
     let tracker = BackupTracker::new(config.backup.clone(), replica.clone(), channels.clone(), opened.published.clone());
     let backups = Backups::new(ambient, place, replica.clone(), opened.snapshots.clone(), made_from, Arc::new(tracker));
     backups.map(Arc::new).map_err(failed("open the directory of backups"))
+}
+
+/// Saves snapshots and settings to the backup location.
+pub(super) fn open_saving(config: &Config, local: &Local, backups: Arc<Backups>, door: &ServiceContext) -> Arc<Saving> {
+    let settings = Arc::new(SettingsBackup::new(config, local.custody.clone()));
+    Arc::new(Saving::new(backups, door.engine.clone(), door.archive.place(), door.archive.clone(), settings))
 }
 
 /// What brings commands to the leader.
@@ -187,12 +193,14 @@ pub(super) fn open_health(
     (config, clock): (&Config, &Arc<AgreedClock>),
     opened: &Opened,
     (door, features): (&ServiceContext, &Arc<Features>),
-    (replica, standbys): (&Replica, &Arc<Standbys>),
+    (greetings, standbys, saving): (&Greetings, &Arc<Standbys>, &Saving),
     certificates: &Arc<Certificates>,
 ) -> Arc<Health> {
     let watched = Watched {
         engine: door.engine.clone(),
-        replica: replica.clone(),
+        replica: greetings.replica().clone(),
+        member_settings: greetings.settings.clone(),
+        settings_backup: saving.settings.clone(),
         wal: opened.wal.clone(),
         clock: clock.clone(),
         gate: door.gate.clone(),

@@ -91,6 +91,7 @@ pub(super) fn save_by_itself(
     // It goes on while the last requests are answered.
     until(stop_last, tasks, saving.clone().back_up_continuously());
     until(stop, tasks, saving.clone().keep_ownership());
+    until(stop, tasks, saving.clone().keep_settings_saved());
     until(stop, tasks, saving.clone().alert_on_failure());
     until(stop, tasks, saving.clone().verify_regularly());
     until(stop, tasks, saving.engine.backup.clone().run());

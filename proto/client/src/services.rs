@@ -301,6 +301,8 @@ service! {
         transfer_leader(MemberRequest) -> MembershipResponse;
         /// Makes a snapshot on the node that answers.
         trigger_snapshot(TriggerSnapshotRequest) -> TriggerSnapshotResponse;
+        /// The common settings and the encrypted seal file, for a new node.
+        export_settings(ExportSettingsRequest) -> ExportSettingsResponse;
         /// How the node that answers is; needs no token.
         health(HealthRequest) -> HealthResponse;
         /// Lets a node take no calls and hand leadership over; the node itself has to be among the endpoints.

@@ -15,6 +15,8 @@ mod place;
 mod renewal;
 mod root_keys;
 mod saving;
+mod settings;
+mod settings_record;
 mod takeover;
 mod verification;
 
@@ -24,6 +26,8 @@ pub use making::{Backups, Made};
 pub use place::Place;
 pub use root_keys::RootKeysInUse;
 pub use saving::{AuditBackup, Saving, TO_CALLER, saved};
+pub use settings::{SealSource, SettingsBackup};
+pub(crate) use settings_record::{RecordName, SavedSettings, SealParts, SettingsExport, SettingsRecord};
 pub use takeover::Takeover;
 
 /// Why there is no snapshot.

@@ -2,7 +2,7 @@
 
 use super::continuous::Tail;
 use super::making::{Backups, Made};
-use super::{After, BackupError, Place};
+use super::{After, BackupError, Place, SettingsBackup};
 use crate::concern::Concern;
 use crate::engine::Engine;
 use futures::future::BoxFuture;
@@ -22,6 +22,9 @@ use tokio::sync::Mutex;
 pub const TO_CALLER: &str = "the caller";
 /// How long the journal may take to hear of a snapshot.
 const TELLING: Duration = Duration::from_secs(30);
+/// How soon a new seal or a new leader's settings are saved.
+const SETTINGS_POLL: Duration = Duration::from_millis(500);
+const SETTINGS_RETRY: Duration = Duration::from_secs(5);
 
 /// The copy of the audit log that belongs to every snapshot. It is a trait because the archive, which makes it, depends on this module.
 pub trait AuditBackup: Send + Sync {
@@ -45,6 +48,7 @@ pub trait AuditBackup: Send + Sync {
 pub struct Saving {
     pub backups: Arc<Backups>,
     pub engine: Arc<Engine>,
+    pub settings: Arc<SettingsBackup>,
     pub(super) place: Arc<Place>,
     pub(super) audit: Arc<dyn AuditBackup>,
     turn: Mutex<()>,
@@ -55,8 +59,23 @@ pub struct Saving {
 }
 
 impl Saving {
-    pub fn new(backups: Arc<Backups>, engine: Arc<Engine>, place: Arc<Place>, audit: Arc<dyn AuditBackup>) -> Saving {
-        Saving { backups, engine, place, audit, turn: Mutex::new(()), tail: Mutex::new(None), listed_from: AtomicU64::new(0) }
+    pub fn new(
+        backups: Arc<Backups>,
+        engine: Arc<Engine>,
+        place: Arc<Place>,
+        audit: Arc<dyn AuditBackup>,
+        settings: Arc<SettingsBackup>,
+    ) -> Saving {
+        Saving {
+            backups,
+            engine,
+            settings,
+            place,
+            audit,
+            turn: Mutex::new(()),
+            tail: Mutex::new(None),
+            listed_from: AtomicU64::new(0),
+        }
     }
 
     /// Where snapshots of this node go, as the setting has it.
@@ -82,6 +101,7 @@ impl Saving {
         self.engine.check_live()?;
         let _turn = self.turn.lock().await;
         let store = self.writable().await?;
+        Box::pin(self.settings.save(&self.engine, &store)).await;
         let recorded = self.engine.view().state.recovery().full().map(|full| full.snapshot.clone());
         let set = self.own(store.set().await?);
         if let Some(recorded) = recorded.filter(|recorded| recorded.to == store.place()) {
@@ -109,6 +129,25 @@ impl Saving {
             self.flush().await;
         }
         Ok((saved, made.entry.clone()))
+    }
+
+    /// Saves changed settings and seals while this node leads, without waiting for the next snapshot.
+    pub async fn keep_settings_saved(self: Arc<Self>) {
+        let tracker = &self.engine.backup;
+        while tracker.config.to.is_some() {
+            tokio::time::sleep(SETTINGS_POLL).await;
+            if !(tracker.replica.leads() && tracker.is_active() && self.settings.is_due(&self.engine).await) {
+                continue;
+            }
+            // The regular check reports a location that cannot be used.
+            let store = self.writable().await;
+            if let Ok(store) = &store {
+                self.settings.save(&self.engine, store).await;
+            }
+            if store.is_err() || self.settings.failure().is_some() {
+                tokio::time::sleep(SETTINGS_RETRY).await;
+            }
+        }
     }
 
     /// Raises an alert if the newest full snapshot is gone. After the next one is saved, nothing would show that any was lost.

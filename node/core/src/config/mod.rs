@@ -2,6 +2,7 @@
 
 mod backup;
 mod checkpoints;
+mod common;
 mod http;
 mod journal;
 mod loading;
@@ -11,6 +12,7 @@ mod outgoing;
 mod overlay;
 mod replication;
 mod scaling;
+mod scope;
 mod scrub;
 mod storage;
 mod telemetry;
@@ -22,6 +24,7 @@ pub(crate) use self::storage::CacheBudget;
 pub use self::storage::StorageConfig;
 pub use backup::BackupConfig;
 pub use checkpoints::CheckpointsConfig;
+pub use common::CommonSettings;
 pub use http::HttpConfig;
 pub use journal::JournalConfig;
 pub use loading::ConfigError;
@@ -30,13 +33,13 @@ pub use login::LoginConfig;
 pub use outgoing::OutgoingConfig;
 pub use replication::ReplicationConfig;
 pub use scaling::ScalingConfig;
+pub(crate) use scope::Scope;
 pub use scrub::ScrubConfig;
 pub use telemetry::TelemetryConfig;
 pub use ui::UiConfig;
 pub use vault::VaultConfig;
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// How one node is set up.
@@ -329,22 +332,6 @@ impl Config {
     #[must_use]
     pub fn to_toml(&self) -> String {
         toml::to_string(self).expect("settings are plain tables, texts and numbers")
-    }
-
-    /// Names of the settings whose values differ in `new`, such as `limits.burst`.
-    #[must_use]
-    pub fn differing(&self, new: &Config) -> Vec<String> {
-        let tables = |config: &Config| {
-            const PLAIN: &str = "settings are plain tables, texts and numbers";
-            let mut tables = toml::Table::try_from(config).expect(PLAIN);
-            // It is left out while it has its defaults, and all of its keys would differ as soon as one does.
-            tables.insert("journal".to_owned(), toml::Value::try_from(&config.journal).expect(PLAIN));
-            tables.insert("scaling".to_owned(), toml::Value::try_from(&config.scaling).expect(PLAIN));
-            tables
-        };
-        let (own, new) = (overlay::by_name(tables(self)), overlay::by_name(tables(new)));
-        let names: BTreeSet<&String> = own.keys().chain(new.keys()).collect();
-        names.into_iter().filter(|name| own.get(*name) != new.get(*name)).cloned().collect()
     }
 
     /// What others reach this node by.

@@ -7,7 +7,6 @@ use super::{
     ListenConfig, LogConfig, LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScalingConfig, ScrubConfig, SealConfig,
     StorageConfig, TelemetryConfig, TlsConfig, UiConfig, VaultConfig,
 };
-use std::collections::BTreeMap;
 use storage_backup::{bare_value, is_of_a_service};
 use toml::{Table, Value};
 
@@ -79,15 +78,6 @@ fn set(table: &mut Table, known: &Table, section: &str, key: &str, text: &str) -
 fn whole(text: &str) -> Option<i64> {
     let digits = text.replace('_', "");
     digits.parse().ok().or_else(|| digits.parse::<f64>().ok()?.to_string().parse().ok())
-}
-
-/// The keys of all tables by their full names, such as `limits.burst`.
-pub(super) fn by_name(tables: Table) -> BTreeMap<String, Value> {
-    let named = |(table, keys): (String, Value)| {
-        let keys = keys.as_table().cloned().unwrap_or_default();
-        keys.into_iter().map(move |(key, value)| (format!("{table}.{key}"), value))
-    };
-    tables.into_iter().flat_map(named).collect()
 }
 
 /// A table with every key there is, to know names and types by.
@@ -163,6 +153,16 @@ fn every_key() -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeMap;
+
+    /// The keys of all tables by their full names, such as `limits.burst`.
+    fn by_name(tables: Table) -> BTreeMap<String, Value> {
+        let named = |(table, keys): (String, Value)| {
+            let keys = keys.as_table().cloned().unwrap_or_default();
+            keys.into_iter().map(move |(key, value)| (format!("{table}.{key}"), value))
+        };
+        tables.into_iter().flat_map(named).collect()
+    }
 
     #[test]
     fn variables_of_kubernetes_are_passed_over_and_misspelt_settings_are_not() {

@@ -6,12 +6,14 @@
 mod location;
 mod marker;
 mod peers;
+mod predecessors;
 mod unfence;
 
 pub use crate::backups::Takeover;
 pub(crate) use marker::{MARKER, write_marker};
 pub use marker::{Marker, check_marker, revoked_epochs};
 pub use peers::{Announcer, signed_succession, timelines_service};
+pub(crate) use predecessors::write_predecessors;
 pub use unfence::{Unfenced, unfence, wait_until_unfenced};
 
 use crate::backups::Place;
@@ -78,6 +80,7 @@ impl Fence {
             reason = self.watch_peers() => Err(reason),
             reason = self.watch_announcements() => Err(reason),
             reason = self.watch_location(downtime_us) => Err(reason),
+            never = self.tell_predecessors() => match never {},
             never = self.report_unfenced() => match never {},
         }
     }

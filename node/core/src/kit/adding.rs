@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The settings of the first node of a kit; none where nobody can read them.
-pub(super) fn settings_there(directory: &Path) -> Option<Config> {
+pub(crate) fn settings_there(directory: &Path) -> Option<Config> {
     all_settings(directory).into_iter().next()
 }
 

@@ -6,9 +6,11 @@ use super::issuing::{days_to_cover, issuer_of, names_in, renew_for};
 use super::node_config::settings;
 use super::public_certificate::carry_over;
 use super::{
-    Keys, KitError, NodePlan, check, client_settings, lay_out, lay_out_with, make_directory, node_directory, read, seal_node,
-    write_authority, write_private, write_public,
+    Keys, KitError, NodePlan, check, client_settings, give_seal, lay_out, lay_out_with, make_directory, node_directory, read,
+    seal_node, take_common, write_authority, write_private, write_public,
 };
+use crate::config::CommonSettings;
+use crate::seal::Unsealed;
 use std::path::Path;
 use storage_crypto::entropy::Entropy;
 use storage_crypto::seal_file::{SealFile, SealFileError};
@@ -41,11 +43,7 @@ pub fn create_around(
             file.open(&key).map_err(unusable)
         })
         .transpose()?;
-    match like {
-        Some(earlier) => lay_out_like(directory, nodes, earlier)?,
-        None => lay_out_new(directory, nodes)?,
-    }
-    write_public(&directory.join("client.toml"), client_settings(nodes, "token_file = \"root-token\"\n").as_bytes())?;
+    lay_out_all(directory, nodes, like)?;
     for node in nodes {
         match (&seal_text, &ring) {
             (Some(seal_text), Some(ring)) => {
@@ -62,6 +60,33 @@ pub fn create_around(
         }
     }
     Ok(())
+}
+
+/// The same for one node, with a seal that is open and the settings from the backup.
+pub(crate) fn create_restored(
+    directory: &Path,
+    node: &NodePlan,
+    like: Option<&Path>,
+    seal: &Unsealed,
+    common: Option<&CommonSettings>,
+) -> Result<(), KitError> {
+    let (nodes, home) = (std::slice::from_ref(node), node_directory(directory, node.id));
+    check(nodes)?;
+    lay_out_all(directory, nodes, like)?;
+    common.map_or(Ok(()), |common| take_common(&home, common))?;
+    if seal.file.kind() == storage_crypto::SealKind::KeyFile {
+        return give_seal(directory, node, seal);
+    }
+    // The restore creates the node's identity.
+    write_private(&home.join("seal.json"), &seal.file.to_json())
+}
+
+fn lay_out_all(directory: &Path, nodes: &[NodePlan], like: Option<&Path>) -> Result<(), KitError> {
+    match like {
+        Some(earlier) => lay_out_like(directory, nodes, earlier)?,
+        None => lay_out_new(directory, nodes)?,
+    }
+    write_public(&directory.join("client.toml"), client_settings(nodes, "token_file = \"root-token\"\n").as_bytes())
 }
 
 fn lay_out_new(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitError> {

@@ -1,11 +1,12 @@
-//! What members tell each other every few seconds, whoever leads: what time it is, and where they are.
+//! What members tell each other every few seconds, whoever leads: what time it is, where they are, and which settings they have.
 
 use super::all_prove;
 use super::gate::REMOVED;
 use super::places::Places;
+use super::settings::MemberSettings;
 use crate::clock::agreed::AgreedClock;
 use crate::config::Config;
-use crate::engine::Published;
+use crate::engine::{Published, Sealing};
 use futures::future::join_all;
 use node_domain::ids::ClockTime;
 use proto::peer::v1 as peer;
@@ -38,6 +39,7 @@ pub struct Greetings {
     published: Arc<Published>,
     clock: Arc<AgreedClock>,
     places: Arc<Places>,
+    pub settings: Arc<MemberSettings>,
     replica: Replica,
     channels: PeerChannels,
 }
@@ -57,20 +59,26 @@ impl greetings_server::Greetings for Greetings {
             let peer::Place { peer_address, client_address, zone, node_id: _ } = own;
             self.places.claim(caller, Member { peer_address, client_address, zone });
         }
-        Ok(Response::new(peer::GreetResponse { now_us: self.clock.own().0, moved: self.moved() }))
+        Ok(Response::new(peer::GreetResponse {
+            now_us: self.clock.own().0,
+            moved: self.moved(),
+            settings: self.settings.fingerprints().collect(),
+        }))
     }
 }
 
 impl Greetings {
     pub fn new(
         (config, disk, published): (&Config, &Arc<dyn Disk>, &Arc<Published>),
+        sealing: &Sealing,
         clock: &Arc<AgreedClock>,
         replica: &Replica,
         channels: &PeerChannels,
     ) -> Greetings {
         let (clock, replica, channels) = (clock.clone(), replica.clone(), channels.clone());
         let places = Arc::new(Places::new(config, disk));
-        Greetings { removed: Arc::default(), published: published.clone(), clock, places, replica, channels }
+        let settings = Arc::new(MemberSettings::new(replica.id(), config, sealing));
+        Greetings { removed: Arc::default(), published: published.clone(), clock, places, settings, replica, channels }
     }
 
     /// Whether it counts where members are said to be. As long as a certificate alone is believed, a stolen one could take a member's
@@ -99,6 +107,7 @@ impl Greetings {
         loop {
             let members: Vec<MemberState> = self.replica.members().into_values().collect();
             self.channels.forget_read_nodes(|id| members.iter().any(|member| member.id == id));
+            self.settings.retain(|id| members.iter().any(|member| member.id == id));
             let voters: Vec<u64> = members.iter().filter(|member| member.voter).map(|member| member.id).collect();
             // A leader that has just started waits for the comparison, so an unreachable standby must not delay it.
             let compared = async {
@@ -142,7 +151,8 @@ impl Greetings {
             // After a pause of this node even an answer in time is read late.
             Ok(Ok(answer)) if asked.elapsed() <= PATIENCE => {
                 self.places.heard(member.id);
-                let peer::GreetResponse { now_us, moved } = answer.into_inner();
+                let peer::GreetResponse { now_us, moved, settings } = answer.into_inner();
+                self.settings.compare(member.id, settings);
                 let under_way = u64::try_from(asked.elapsed().as_micros() / 2).unwrap_or(0);
                 self.clock.note(member.id, Some(ClockTime(now_us.saturating_add(under_way))));
                 if self.follows_places() {

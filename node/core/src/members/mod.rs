@@ -10,6 +10,7 @@ pub(crate) mod places;
 mod proof;
 pub mod read_nodes;
 mod returns;
+pub mod settings;
 pub mod silence;
 pub mod standby;
 

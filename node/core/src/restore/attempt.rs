@@ -62,6 +62,17 @@ impl Attempt {
         }
     }
 
+    /// Replaces the error about a directory that is not empty, if it holds a finished restore.
+    pub(super) fn explain(data: &Path, not_empty: io::Error) -> io::Error {
+        Attempt::read(data).filter(|attempt| attempt.is_restore() && !attempt.is_test_copy).map_or(not_empty, |attempt| {
+            io::Error::other(format!(
+                "{} was restored already, as epoch {}: start this node. Another restore needs an empty data directory",
+                data.display(),
+                attempt.epoch
+            ))
+        })
+    }
+
     pub(super) fn is_restore(&self) -> bool {
         self.accessor.is_some()
     }

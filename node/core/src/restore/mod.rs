@@ -11,13 +11,17 @@ mod branch;
 mod catch_up;
 mod choose;
 mod fold;
+mod locations;
 mod loss;
+mod new_kit;
 mod plan;
 mod planner;
 mod promotion;
 mod recover;
 mod rejoin;
+mod sealed_members;
 mod survivor;
+mod unseal;
 mod values;
 
 pub(crate) use attempt::is_test_copy;
@@ -26,6 +30,7 @@ pub use branch::export_branch;
 pub use catch_up::BackupSurvey;
 pub use fold::Folded;
 pub use loss::{ChangeList, Loss, LostChange};
+pub use new_kit::NewKit;
 pub use plan::{Point, Wish};
 pub use planner::Intent;
 pub use promotion::{promote, undo_promotion};
@@ -52,6 +57,7 @@ use plan::members;
 use planner::{Alternatives, Plan, Planner};
 use raft::timeline::{next_position, read_position};
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::{Disk, Identity};
 use storage_backup::Restorable;
@@ -129,8 +135,26 @@ pub async fn restore(
     progress: Progress<'_>,
 ) -> Result<RestoreReport, BootError> {
     let unsealed = crate::seal::unsealing::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
-    let cluster = unsealed.file.cluster();
     let members = members(wish, config).map_err(failed("the members of the new cluster"))?;
+    let backup = read_backup(&unsealed, ambient, wish, progress).await?;
+    let differences = match wish.intent {
+        Intent::TestCopy => Vec::new(),
+        Intent::LiveIfAlone | Intent::TakeOver => locations::compare_with_node(config, &unsealed, &backup.chosen).await,
+    };
+    let mut report = write_node(config, ambient, (unsealed, backup), members, wish, progress).await?;
+    report.warnings.extend(differences);
+    Ok(report)
+}
+
+/// The state at the restore point, and the files that it was read from.
+struct Backup {
+    chosen: Chosen,
+    folded: Folded,
+    at: Point,
+}
+
+async fn read_backup(unsealed: &Unsealed, ambient: &Ambient, wish: &Wish, progress: Progress<'_>) -> Result<Backup, BootError> {
+    let cluster = unsealed.file.cluster();
     let signer = unsealed.ring.snapshot_signer(&cluster).public();
     let has_key = |version: u32| unsealed.ring.snapshot_key(version, &cluster).is_some();
     let trusted = Trusted { cluster, signer, has_key: &has_key };
@@ -143,7 +167,21 @@ pub async fn restore(
     let chosen = choose(store, at, timeline, &trusted, progress).await.map_err(failed("choose snapshots"))?;
     let keys = |version: u32| unsealed.ring.snapshot_key(version, &cluster);
     let folded = fold(&chosen, disk, &keys, at, progress).map_err(failed("read the snapshots"))?;
-    check_new(&chosen, config.node.id).map_err(failed("setting node.id"))?;
+    Ok(Backup { chosen, folded, at })
+}
+
+/// Plans the new timeline and, unless this is a dry run, writes its first node.
+async fn write_node(
+    config: &Config,
+    ambient: &Ambient,
+    (unsealed, Backup { chosen, folded, at }): (Unsealed, Backup),
+    members: BTreeMap<u64, raft::Member>,
+    wish: &Wish,
+    progress: Progress<'_>,
+) -> Result<RestoreReport, BootError> {
+    let disk = &*ambient.disk;
+    let old = read_position(&chosen.position).map_err(failed("the position of the snapshot"))?.members;
+    check_new(&old, config.node.id).map_err(failed("setting node.id"))?;
     let sources = loss::Sources {
         store: &chosen.store,
         followed: &chosen.followed,
@@ -154,7 +192,7 @@ pub async fn restore(
     let reapply = if wish.reapply { loss::Reapply::Revocations } else { loss::Reapply::Nothing };
     let replaces = chosen.known.epochs.iter().copied().collect();
     let planner = Planner { ambient, standing: &folded.standing, replaces, intent: wish.intent, reapply };
-    let plan = planner.plan(&sources, config.backup.to.as_deref()).await.map_err(failed("read the backup location"))?;
+    let plan = planner.plan(&sources, config.backup.to.as_deref(), &old).await.map_err(failed("read the backup location"))?;
     let mut report = report(&chosen, &folded, members.keys().copied().collect(), &plan);
     if plan.takeover.is_some() {
         let standbys = folded.standing.state.members().standbys().filter(|_| at == Point::Newest).collect();
@@ -168,7 +206,9 @@ pub async fn restore(
     let others: Vec<u64> = members.keys().copied().filter(|id| *id != config.node.id).collect();
     let copy = Attempt::replaceable(&config.node.data, wish.intent, &others).map_err(failed("the data directory"))?;
     if !copy.is_some_and(|copy| copy.is_restore()) {
-        check_empty(disk, &config.node.data).map_err(failed("the data directory"))?;
+        check_empty(disk, &config.node.data)
+            .map_err(|error| Attempt::explain(&config.node.data, error))
+            .map_err(failed("the data directory"))?;
     }
     let local = local(config, ambient, unsealed)?;
     check_keys(&local, &folded.standing).map_err(failed("the seal file"))?;
@@ -248,9 +288,8 @@ pub async fn look_back(
 }
 
 /// A number stands for one disk: an old node under the same number could come back.
-fn check_new(chosen: &Chosen, id: u64) -> Result<(), String> {
-    let before = read_position(&chosen.position).map_err(|error| error.to_string())?;
-    if before.members.contains_key(&id) {
+fn check_new(old: &BTreeMap<u64, raft::Member>, id: u64) -> Result<(), String> {
+    if old.contains_key(&id) {
         return Err(format!(
             "node {id} was a member of the cluster when the snapshot was made; create nodes with new ids (holdfastd kit --add), \
              because an old disk with that id could rejoin"

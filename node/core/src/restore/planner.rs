@@ -10,6 +10,7 @@ use crate::engine::standing::Standing;
 use crate::fencing::Takeover;
 use node_domain::Event;
 use node_domain::recovery::Fork;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use storage_backup::{Liveness, Owner, StoreError};
 use storage_crypto::hex;
@@ -22,7 +23,7 @@ const DESTINATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The role that the operator asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
-    /// Live if the owner of the backup location is gone, and otherwise a test copy.
+    /// Live if the owner of the backup location is gone and no old member is sealed, and otherwise a test copy.
     LiveIfAlone,
     /// A test copy.
     TestCopy,
@@ -54,8 +55,18 @@ pub(super) struct Plan {
 
 impl Planner<'_> {
     /// Fails if the backup location does. `destination` is the new cluster's `backup.to`.
-    pub(super) async fn plan(&self, backup: &Sources<'_>, destination: Option<&str>) -> Result<Plan, StoreError> {
+    pub(super) async fn plan(
+        &self,
+        backup: &Sources<'_>,
+        destination: Option<&str>,
+        old_members: &BTreeMap<u64, raft::Member>,
+    ) -> Result<Plan, StoreError> {
         let mut plan = self.unchecked();
+        if self.intent == Intent::LiveIfAlone
+            && let Some(sealed) = super::sealed_members::find(self.standing.state.cluster(), old_members).await
+        {
+            self.make_test_copy(&mut plan, &sealed);
+        }
         if let Some(place) = destination.filter(|_| self.intent == Intent::LiveIfAlone)
             && let Some(owner) = Box::pin(self.running_owner(backup, place)).await
         {
@@ -123,7 +134,7 @@ impl Planner<'_> {
         (hex::encode(cluster), backup.unsealed.ring.snapshot_signer(cluster).public().to_string())
     }
 
-    fn make_test_copy(&self, plan: &mut Plan, owner: &Owner) {
+    fn make_test_copy(&self, plan: &mut Plan, owner: &impl ToString) {
         plan.fork = fork_at(self.standing, true, []);
         (plan.takeover, plan.live_owner) = (None, Some(owner.to_string()));
     }

@@ -214,8 +214,19 @@ async fn check(config: &Config, ambient: &Ambient, survivor: &Survivor, options:
             Err(failed(doing)("it holds only a test copy: repeat the command that created the copy, with --take-over"))
         }
         Intent::TestCopy => Ok(()),
-        Intent::TakeOver | Intent::LiveIfAlone => check_nobody_runs(config, ambient, survivor).await,
+        Intent::TakeOver => check_nobody_runs(config, ambient, survivor).await,
+        Intent::LiveIfAlone => {
+            check_nobody_runs(config, ambient, survivor).await?;
+            check_nobody_is_sealed(survivor).await.map_err(failed(doing))
+        }
     }
+}
+
+async fn check_nobody_is_sealed(survivor: &Survivor) -> Result<(), String> {
+    let members = read_position(&survivor.position).map_err(|error| error.to_string())?.members;
+    let sealed = super::sealed_members::find(survivor.folded.standing.state.cluster(), &members).await;
+    sealed
+        .map_or(Ok(()), |sealed| Err(format!("{sealed}, and not lost: run `holdfast operator unseal`, or stop every node first")))
 }
 
 /// A member that runs may be one of a majority: then there would be two clusters, and what one of them acknowledges would be lost.

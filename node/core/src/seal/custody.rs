@@ -5,6 +5,7 @@
 //! never means two keys; and no version that something needs is dropped. See `ops/docs/develop/decisions/0010-keys.md`.
 
 use super::key_file;
+use crate::backups::{SealParts, SealSource};
 use crate::config::SealConfig;
 use crate::engine::Sealing;
 use node_domain::keys::SealAbout;
@@ -190,6 +191,17 @@ impl Custody {
         self.sealing.replace_ring(ring.duplicate());
         *held = Unsealed { file, key, ring };
         Ok(generation)
+    }
+}
+
+impl SealSource for Custody {
+    fn generation(&self) -> u64 {
+        Custody::generation(self)
+    }
+
+    fn parts(&self) -> SealParts {
+        let Unsealed { file, key, ring } = self.unsealed();
+        (file, key, ring)
     }
 }
 

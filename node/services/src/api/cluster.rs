@@ -2,6 +2,7 @@
 
 use crate::health::Health;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
+use node_core::backups::SettingsBackup;
 use node_core::failover::Promoter;
 use node_core::leadership;
 use node_core::members::silence::Silence;
@@ -31,6 +32,7 @@ pub(crate) struct ClusterService {
     pub(crate) health: Arc<Health>,
     pub(crate) silence: Arc<Silence>,
     pub(crate) promoter: Arc<Promoter>,
+    pub(crate) settings: Arc<SettingsBackup>,
 }
 
 served! {
@@ -48,6 +50,7 @@ served! {
         trigger_snapshot(v1::TriggerSnapshotRequest) -> v1::TriggerSnapshotResponse;
         add_standby(v1::AddStandbyRequest) -> v1::MembershipResponse;
         switch_voters(v1::SwitchVotersRequest) -> v1::MembershipResponse;
+        export_settings(v1::ExportSettingsRequest) -> v1::ExportSettingsResponse;
     }
 }
 
@@ -79,6 +82,13 @@ impl ClusterService {
             draining: self.door.gate.is_closed(),
             damages: self.damages(),
         })
+    }
+
+    async fn export_settings(&self, call: Call<v1::ExportSettingsRequest>) -> Reply<v1::ExportSettingsResponse> {
+        let (caller, message) = self.door.receive(call, Operation::ClusterStatus);
+        let command = Command::Cluster { operation: caller.operation, node: self.door.node_id };
+        self.door.submit(&caller, &message, Ok(command)).await?;
+        Ok(v1::ExportSettingsResponse { settings: self.settings.export(self.door.sealing.entropy()) })
     }
 
     async fn add_learner(&self, call: Call<v1::AddLearnerRequest>) -> Reply<v1::MembershipResponse> {

@@ -49,7 +49,7 @@ pub(crate) use asked_of_system;
 
 asked_of_system! {
     v1::ListEnvironmentsRequest, v1::LookupSelfRequest, v1::ListTokensRequest, v1::ListPoliciesRequest, v1::CheckPolicyUpgradeRequest,
-    v1::ConfirmPolicyUpgradeRequest, v1::StatusRequest, v1::AddStandbyRequest, v1::SwitchVotersRequest,
+    v1::ConfirmPolicyUpgradeRequest, v1::StatusRequest, v1::AddStandbyRequest, v1::SwitchVotersRequest, v1::ExportSettingsRequest,
     v1::HeadRequest, v1::TailRequest, v1::ExportRequest, v1::TriggerSnapshotRequest, v1::AddLearnerRequest, v1::MemberRequest, v1::ReplaceRequest,
     v1::DeleteEnvironmentRequest: name,
     v1::CreateEnvironmentRequest: name, v1::SetEnvironmentRequest: name, v1::CreateTokenRequest: principal,

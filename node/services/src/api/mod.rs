@@ -66,8 +66,10 @@ impl Services {
     pub fn routes(self, promoter: Arc<Promoter>) -> Routes {
         let Services { door, replica, seal, rotation, saving, health, silence } = self;
         let snapshots = snapshots::SnapshotsService { door: door.clone(), saving: saving.clone() };
+        let settings = saving.settings.clone();
         let keys = keys::KeysService { door: door.clone(), rotation, seal: seal.clone(), saving };
-        let cluster = cluster::ClusterService { door: door.clone(), replica, health, silence, promoter: promoter.clone() };
+        let cluster =
+            cluster::ClusterService { door: door.clone(), replica, health, silence, promoter: promoter.clone(), settings };
         let failover = failover::FailoverService { door: door.clone(), seal: seal.clone(), promoter };
         of_areas(&door)
             .add_service(v1::failover_server::FailoverServer::new(failover))

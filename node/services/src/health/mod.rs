@@ -13,6 +13,7 @@ pub mod port;
 mod recovery;
 pub mod room;
 mod rotation;
+mod settings;
 mod standby;
 mod surroundings;
 mod wholeness;
@@ -22,12 +23,14 @@ use archive::Archiving;
 use backup_volume::BackupVolume;
 use indicators::Seen;
 use node_core::archive::Archive;
+use node_core::backups::SettingsBackup;
 use node_core::certificates::Certificates;
 use node_core::clock::Clock;
 use node_core::clock::agreed::AgreedClock;
 use node_core::config::{BackupConfig, Config};
 use node_core::engine::{Engine, NotLive};
 use node_core::gate::Gate;
+use node_core::members::settings::MemberSettings;
 use node_core::members::standby::Standbys;
 use node_core::repair::Repairs;
 use node_domain::State;
@@ -180,6 +183,8 @@ pub struct Watched {
     pub rotation: Arc<Pulse>,
     pub archive: Arc<Archive>,
     pub standbys: Arc<Standbys>,
+    pub member_settings: Arc<MemberSettings>,
+    pub settings_backup: Arc<SettingsBackup>,
     pub features: Arc<dyn IndicatorSource>,
 }
 
@@ -262,6 +267,8 @@ impl Health {
         let not_live = watched.engine.check_live().err().filter(|why| *why != NotLive::Starting);
         indicators.extend(not_live.map(|why| indicators::warn("timeline", why.to_string())));
         indicators.extend(standby::indicator(&watched.standbys.progress()));
+        let unsaved = watched.settings_backup.failure().filter(|_| watched.replica.leads());
+        indicators.extend(settings::indicator(&watched.member_settings.differences(&view.state), unsaved));
         indicators.extend(watched.features.indicators(&view.state, now));
         let failed =
             |name| indicators.iter().any(|indicator: &Indicator| indicator.name == name && indicator.status == Grade::Fail);

@@ -364,6 +364,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     delete("/maintenance/{id}", "Maintenance.Cancel"),
     get("/cluster", "Cluster.Status"),
     get("/cluster/health", "Cluster.Health"),
+    get("/cluster/settings", "Cluster.ExportSettings"),
     post("/cluster/leader", "Cluster.TransferLeader"),
     post("/cluster/snapshot", "Cluster.TriggerSnapshot"),
     post("/cluster/members", "Cluster.AddLearner"),

@@ -65,7 +65,7 @@ fn of_grpc(method: &str) -> Route {
 fn of_rest(path: &str) -> Route {
     match segments(path) {
         ["cluster", "members", id, "drain" | "resume"] => id.parse().map_or(Route::Any, Route::InPath),
-        ["cluster", "members" | "leader" | "switch", ..] | ["keys", "root" | "rekey", ..] => Route::Leader,
+        ["cluster", "members" | "leader" | "settings" | "switch", ..] | ["keys", "root" | "rekey", ..] => Route::Leader,
         _ => Route::Any,
     }
 }

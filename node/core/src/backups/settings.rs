@@ -1,0 +1,99 @@
+//! The leader keeps its seal file and its common settings in the backup location, and exports them for invitations.
+
+use super::settings_record::{FILE_BYTES_MAX, RecordName, SavedSettings, SealParts, SettingsExport, SettingsRecord};
+use super::{BackupError, failed};
+use crate::config::{CommonSettings, Config};
+use crate::engine::Engine;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use storage_backup::Store;
+use storage_crypto::{Entropy, hex};
+
+/// This node's opened seal. It is a trait because the seal's module depends on this one.
+pub trait SealSource: Send + Sync {
+    fn generation(&self) -> u64;
+    fn parts(&self) -> SealParts;
+}
+
+pub struct SettingsBackup {
+    common: CommonSettings,
+    seal: Arc<dyn SealSource>,
+    /// The Raft term and the seal's generation when the location was last found up to date.
+    saved: tokio::sync::Mutex<Option<(u64, u64)>>,
+    failure: parking_lot::Mutex<Option<String>>,
+}
+
+impl SettingsBackup {
+    pub fn new(config: &Config, seal: Arc<dyn SealSource>) -> SettingsBackup {
+        SettingsBackup { common: config.common(), seal, saved: Default::default(), failure: Default::default() }
+    }
+
+    /// A [`SettingsExport`] as JSON.
+    pub fn export(&self, entropy: &dyn Entropy) -> String {
+        let (seal, (plain, withheld)) = (self.seal.parts(), self.common.without_credentials());
+        let record = SettingsRecord::new(&seal, &SavedSettings { common: self.common.clone(), files: BTreeMap::new() }, entropy);
+        let export =
+            SettingsExport { record, plain, withheld, seal_kind: seal.0.kind(), root_versions: seal.2.versions().collect() };
+        serde_json::to_string(&export).expect("texts and numbers always serialize")
+    }
+
+    /// Why this node's last attempt to save failed.
+    pub fn failure(&self) -> Option<String> {
+        self.failure.lock().clone()
+    }
+
+    /// Settings change only with a restart, and so with the leader's term.
+    pub(super) async fn is_due(&self, engine: &Engine) -> bool {
+        *self.saved.lock().await != Some(self.version(engine))
+    }
+
+    /// Writes a record unless the newest one is intact and up to date. A failure must not stop a snapshot, so health reports it.
+    pub(super) async fn save(&self, engine: &Engine, store: &Store) {
+        if engine.backup.replica.leads() {
+            let (mut saved, version) = (self.saved.lock().await, self.version(engine));
+            let result = self.try_save(engine, store).await;
+            *saved = result.is_ok().then_some(version);
+            *self.failure.lock() = result.err().map(|error| error.to_string());
+        }
+    }
+
+    fn version(&self, engine: &Engine) -> (u64, u64) {
+        (engine.backup.replica.status().term, self.seal.generation())
+    }
+
+    async fn try_save(&self, engine: &Engine, store: &Store) -> Result<(), BackupError> {
+        let (common, seal, epoch) = (self.common.clone(), self.seal.parts(), engine.view().state.epoch());
+        let settings = raft::offload(move || SavedSettings { files: public_files(&common), common }).await.map_err(failed)?;
+        let ((file, key, ring), mut stored) = (&seal, RecordName::list(store).await?);
+        let cluster = hex::encode(&file.cluster());
+        stored.retain(|name| name.cluster == cluster);
+        if let Some(newest) = stored.iter().find(|name| name.epoch == epoch)
+            && let Ok(record) = newest.read(store).await
+            && record.seal_file(key.key()).as_ref() == Some(file)
+            && record.settings(ring).as_ref() == Some(&settings)
+        {
+            return Ok(());
+        }
+        let sequence = stored.first().map_or(1, |newest| newest.sequence.saturating_add(1));
+        let name = RecordName { sequence, cluster, epoch, generation: file.generation() };
+        let record = SettingsRecord::new(&seal, &settings, engine.sealing.entropy());
+        store.write_object(&name.path(), serde_json::to_vec(&record).map_err(failed)?).await?;
+        // An earlier seal file would still open for the former key holders.
+        for old in stored.iter().filter(|old| old.epoch == epoch || old.generation < name.generation) {
+            if let Err(error) = store.delete_object(&old.path()).await {
+                tracing::debug!(%error, "earlier copies of the settings were not deleted");
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A restore names each file that is missing here.
+fn public_files(common: &CommonSettings) -> BTreeMap<String, String> {
+    let read = |(name, path): (&str, &str)| {
+        std::fs::metadata(path).ok().filter(|found| found.len() <= FILE_BYTES_MAX)?;
+        Some((name.to_owned(), hex::encode(&std::fs::read(path).ok()?)))
+    };
+    common.public_files().filter_map(read).collect()
+}

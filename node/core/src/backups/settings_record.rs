@@ -1,0 +1,145 @@
+//! The seal file and the common settings, as backups and invitations carry them.
+//!
+//! The seal file is encrypted with the seal key. So a backup gives nobody a passphrase to guess or a KMS ciphertext to decrypt, and
+//! whoever can unseal needs no copy of each new root key. The settings are encrypted with the root key, like the snapshots.
+//!
+//! ```text
+//! settings/CLUSTER-SEQUENCE-EPOCH-GENERATION      a `SettingsRecord` as JSON
+//! ```
+
+use crate::config::CommonSettings;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use storage_backup::{Store, StoreError};
+use storage_crypto::{Binding, Entropy, Key, Purpose, Ring, SealFile, SealKey, SealKind, ShareSet, hex};
+
+const FOLDER: &str = "settings";
+const KEY_CONTEXT: &str = "holdfast/v1/settings record";
+/// A larger file that a setting names is not saved.
+pub(super) const FILE_BYTES_MAX: u64 = 512 << 10;
+/// Five such files, twice in hexadecimal.
+const BYTES_MAX: u64 = 11 << 20;
+
+/// An opened seal.
+pub(crate) type SealParts = (SealFile, SealKey, Ring);
+
+/// Unknown fields are ignored.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SettingsRecord {
+    /// In hexadecimal, as are the encrypted parts.
+    pub(crate) cluster: String,
+    /// What is needed to combine unseal shares. It is not secret.
+    pub(crate) shares: Option<ShareSet>,
+    seal: String,
+    settings: String,
+}
+
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SavedSettings {
+    pub(crate) common: CommonSettings,
+    /// The contents of the public files, by setting, in hexadecimal.
+    pub(crate) files: BTreeMap<String, String>,
+}
+
+/// What the cluster gives to a kit for a new node.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SettingsExport {
+    pub(crate) record: SettingsRecord,
+    /// For a kit that has no key.
+    pub(crate) plain: CommonSettings,
+    /// The settings that `plain` omits.
+    pub(crate) withheld: Vec<String>,
+    pub(crate) seal_kind: SealKind,
+    pub(crate) root_versions: Vec<u32>,
+}
+
+impl SettingsRecord {
+    pub(super) fn new((file, key, ring): &SealParts, settings: &SavedSettings, entropy: &dyn Entropy) -> SettingsRecord {
+        let encrypt = |key: &Key, version: u32, plaintext: &[u8]| {
+            let key = key.derive(KEY_CONTEXT, &file.cluster());
+            hex::encode(&storage_crypto::seal(&key, version, &Binding::new(Purpose::Bootstrap), plaintext, entropy))
+        };
+        let (version, root) =
+            ring.versions().last().and_then(|newest| Some((newest, ring.root(newest)?))).unwrap_or(ring.current());
+        SettingsRecord {
+            cluster: hex::encode(&file.cluster()),
+            shares: file.shamir().cloned(),
+            seal: encrypt(key.key(), 1, &file.to_json()),
+            settings: encrypt(root, version, &serde_json::to_vec(settings).expect("texts and numbers always serialize")),
+        }
+    }
+
+    /// `None` unless this is the seal key.
+    pub(crate) fn seal_file(&self, key: &Key) -> Option<SealFile> {
+        SealFile::parse(&self.decrypt(key, &hex::decode(&self.seal).ok()?)?).ok()
+    }
+
+    /// `None` unless the keyring has the root key of that time.
+    pub(crate) fn settings(&self, ring: &Ring) -> Option<SavedSettings> {
+        let blob = hex::decode(&self.settings).ok()?;
+        serde_json::from_slice(&self.decrypt(ring.root(storage_crypto::key_version(&blob).ok()?)?, &blob)?).ok()
+    }
+
+    fn decrypt(&self, key: &Key, blob: &[u8]) -> Option<Vec<u8>> {
+        let key = key.derive(KEY_CONTEXT, &hex::decode(&self.cluster).ok()?);
+        storage_crypto::open_bulk(&key, &Binding::new(Purpose::Bootstrap), blob).ok()
+    }
+}
+
+/// Where a record is stored.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RecordName {
+    /// One more than the cluster's newest in this location.
+    pub(super) sequence: u64,
+    pub(crate) cluster: String,
+    pub(crate) epoch: u32,
+    /// Of the seal file.
+    pub(crate) generation: u64,
+}
+
+impl RecordName {
+    /// The records of all clusters, newest first.
+    pub(crate) async fn list(store: &Store) -> Result<Vec<RecordName>, StoreError> {
+        let listed = store.list_folder(Some(FOLDER)).await?;
+        let mut names: Vec<RecordName> =
+            listed.iter().filter(|(_, bytes)| *bytes <= BYTES_MAX).filter_map(|(name, _)| RecordName::parse(name)).collect();
+        names.sort_by(|one, other| other.cmp(one));
+        Ok(names)
+    }
+
+    pub(crate) async fn read(&self, store: &Store) -> Result<SettingsRecord, String> {
+        let bytes = store.read_object(&self.path()).await.map_err(|error| error.to_string())?;
+        serde_json::from_slice(&bytes).map_err(|_| format!("{} in {} is damaged", self.path(), store.place()))
+    }
+
+    pub(super) fn path(&self) -> String {
+        let RecordName { sequence, cluster, epoch, generation } = self;
+        format!("{FOLDER}/{cluster}-{sequence}-{epoch}-{generation}")
+    }
+
+    fn parse(name: &str) -> Option<RecordName> {
+        let [cluster, sequence, epoch, generation] = name.split('-').collect::<Vec<_>>()[..] else { return None };
+        let (sequence, epoch, generation) = (sequence.parse().ok()?, epoch.parse().ok()?, generation.parse().ok()?);
+        Some(RecordName { sequence, cluster: cluster.to_owned(), epoch, generation })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use storage_crypto::OsEntropy;
+
+    fn seal() -> SealParts {
+        let (key, ring) = (SealKey::from_key_file(&SealKey::generate_key_file(&OsEntropy)).unwrap(), Ring::generate(&OsEntropy));
+        (SealFile::create(&key, &[7; 16], &ring, 1, &OsEntropy).unwrap(), key, ring)
+    }
+
+    #[test]
+    fn only_the_seal_key_yields_the_seal_file_and_only_the_root_key_the_settings() {
+        let saved = SavedSettings { common: serde_json::from_str(r#"{"limits.burst":3}"#).unwrap(), files: BTreeMap::new() };
+        let (own, other) = (seal(), seal());
+        let record = SettingsRecord::new(&own, &saved, &OsEntropy);
+        assert_eq!((record.seal_file(own.1.key()), record.seal_file(other.1.key())), (Some(own.0), None));
+        assert!(record.settings(&own.2) == Some(saved) && record.settings(&other.2).is_none());
+    }
+}

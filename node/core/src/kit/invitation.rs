@@ -1,0 +1,56 @@
+//! Adds a node that has the running cluster's settings and seal, instead of those from the day on which the kit was created.
+
+use super::public_certificate::settings_in;
+use super::{KitError, NodePlan, SealCopies, give_seal, give_setup_code, lay_out_added, node_directory, read, take_common};
+use crate::backups::SettingsExport;
+use crate::seal::Unsealed;
+use std::path::Path;
+use storage_crypto::{SealKind, hex};
+
+/// `export` is a file with the answer of `Cluster.ExportSettings`. Returns what the operator must know.
+///
+/// # Errors
+/// When the kit is incomplete or another cluster's, or its keys are too old for the node to join.
+pub fn add_invited_node(kit: &Path, node: &NodePlan, export: &Path) -> Result<Vec<String>, KitError> {
+    let export: SettingsExport = serde_json::from_slice(&read(export.to_owned())?)
+        .map_err(|_| KitError::Plan("cannot read the cluster's settings: use the release that the cluster runs".into()))?;
+    let (id, mut notes) = (node.id, Vec::new());
+    let seal = usable_seal(kit, &export, &mut notes)?;
+    let saved = seal.as_ref().and_then(|seal| export.record.settings(&seal.ring));
+    if saved.is_none() && !export.withheld.is_empty() {
+        let withheld = export.withheld.join(", ");
+        notes.push(format!("did not get the cluster's {withheld}, which may hold a credential: set that on its machine"));
+    }
+    let (common, home) = (saved.map_or(export.plain, |saved| saved.common), node_directory(kit, id));
+    lay_out_added(kit, node)?;
+    let changed = settings_in(&home)?.common().differing(&common);
+    if !changed.is_empty() {
+        notes.push(format!("starts from the running cluster's {}; the kit has other values", changed.join(", ")));
+    }
+    take_common(&home, &common)?;
+    notes.extend(common.files().map(|(name, path)| format!("needs {name} on its machine; the leader has it in {path}")));
+    seal.map_or_else(|| give_setup_code(kit, node), |seal| give_seal(kit, node, &seal))?;
+    Ok(notes.iter().map(|note| format!("Node {id} {note}.")).collect())
+}
+
+/// The current seal if the kit has its key. Otherwise an earlier one with which the node can join, and then gets the current one.
+fn usable_seal(kit: &Path, export: &SettingsExport, notes: &mut Vec<String>) -> Result<Option<Unsealed>, KitError> {
+    let copies = SealCopies::read(kit);
+    if copies.files.first().is_some_and(|file| hex::encode(&file.cluster()) != export.record.cluster) {
+        return Err(KitError::Plan("the kit belongs to another cluster: name this cluster's kit".into()));
+    }
+    let open = |file: &_| copies.open(file).filter(|seal| seal.file.kind() == SealKind::KeyFile);
+    if let Some(current) = copies.keys.iter().find_map(|key| open(&export.record.seal_file(key)?)) {
+        return Ok(Some(current));
+    }
+    let can_join = |seal: &Unsealed| seal.ring.versions().any(|version| export.root_versions.contains(&version));
+    let earlier = copies.files.iter().filter_map(open).find(can_join);
+    if export.seal_kind == SealKind::KeyFile && !copies.keys.is_empty() {
+        let advice = format!("the kit lacks the current seal key. Copy a running node's seal.key to {}", kit.display());
+        if earlier.is_none() {
+            return Err(KitError::Plan(format!("the node could not join, because {advice}")));
+        }
+        notes.push(format!("starts with an earlier seal, because {advice}, or a restore may fail"));
+    }
+    Ok(earlier)
+}

@@ -1,0 +1,31 @@
+//! The seal files and key files in a kit. An operator may have updated any one of them, so all are tried.
+
+use crate::config::text;
+use crate::seal::Unsealed;
+use crate::seal::desk::read_seal;
+use std::path::{Path, PathBuf};
+use storage_crypto::{Key, SealFile, SealKey};
+
+pub(crate) struct SealCopies {
+    /// Newest first.
+    pub(crate) files: Vec<SealFile>,
+    pub(crate) keys: Vec<Key>,
+}
+
+impl SealCopies {
+    /// The readable ones in the directory itself and in those of its nodes.
+    pub(crate) fn read(kit: &Path) -> SealCopies {
+        let entries = std::fs::read_dir(kit).into_iter().flatten().flatten();
+        let homes: Vec<PathBuf> = entries.map(|entry| entry.path()).chain([kit.to_owned()]).collect();
+        let mut files: Vec<SealFile> = homes.iter().filter_map(|home| read_seal(&home.join("seal.json")).ok()?).collect();
+        files.sort_by_key(|file| std::cmp::Reverse(file.generation()));
+        files.dedup();
+        let keys = homes.iter().filter_map(|home| SealKey::from_key_file(&text::read(&home.join("seal.key")).ok()?).ok());
+        SealCopies { files, keys: keys.map(|key| key.key().duplicate()).collect() }
+    }
+
+    /// Opens a seal file with any of the keys.
+    pub(crate) fn open(&self, file: &SealFile) -> Option<Unsealed> {
+        self.keys.iter().find_map(|key| crate::seal::phases::open(file, file.seal_key(key.duplicate())).ok())
+    }
+}

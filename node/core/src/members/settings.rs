@@ -1,0 +1,76 @@
+//! Compares the members' common settings. They exchange keyed hashes, so no value leaves a node.
+
+use crate::config::{Config, Scope};
+use crate::engine::Sealing;
+use node_domain::State;
+use parking_lot::Mutex;
+use raft::is_read_node;
+use std::collections::BTreeMap;
+
+/// The tables that decide who gets access. A read node never leads, and may differ in the others.
+const OF_READ_NODES: [&str; 4] = ["http.", "tls.", "login.", "vault."];
+
+pub struct MemberSettings {
+    node: u64,
+    fingerprints: BTreeMap<String, u64>,
+    /// The settings in which each member differed when it last answered.
+    differing: Mutex<BTreeMap<u64, Vec<String>>>,
+}
+
+impl MemberSettings {
+    pub(super) fn new(node: u64, config: &Config, sealing: &Sealing) -> MemberSettings {
+        let fingerprints = config.common().comparable().into_iter().map(|(name, value)| {
+            let fingerprint = sealing.fingerprint(format!("setting {name}={value}").as_bytes());
+            (name, fingerprint)
+        });
+        MemberSettings { node, fingerprints: fingerprints.collect(), differing: Mutex::default() }
+    }
+
+    pub(super) fn fingerprints(&self) -> impl Iterator<Item = (String, u64)> {
+        self.fingerprints.clone().into_iter()
+    }
+
+    /// Ignores the settings that only one of the two releases has.
+    pub(super) fn compare(&self, member: u64, fingerprints: impl IntoIterator<Item = (String, u64)>) {
+        let differing =
+            fingerprints.into_iter().filter(|(name, other)| self.fingerprints.get(name).is_some_and(|own| own != other));
+        let mut names: Vec<String> = differing.map(|(name, _)| name).collect();
+        names.sort();
+        self.differing.lock().insert(member, names);
+    }
+
+    pub(super) fn retain(&self, is_member: impl Fn(u64) -> bool) {
+        self.differing.lock().retain(|member, _| is_member(*member));
+    }
+
+    /// One phrase for each member that differs from this node.
+    pub fn differences(&self, state: &State) -> Vec<String> {
+        let describe = |(member, names): (&u64, &Vec<String>)| {
+            let is_other_region = state.members().is_standby(*member) != state.members().is_standby(self.node);
+            let has_read_node = is_read_node(*member) || is_read_node(self.node);
+            let names: Vec<&str> =
+                names.iter().map(String::as_str).filter(|name| must_agree(name, is_other_region, has_read_node)).collect();
+            (!names.is_empty()).then(|| format!("node {member} differs in {}", names.join(", ")))
+        };
+        self.differing.lock().iter().filter_map(describe).collect()
+    }
+}
+
+fn must_agree(name: &str, is_other_region: bool, has_read_node: bool) -> bool {
+    let is_regional = is_other_region && Scope::of(name) == Some(Scope::Regional);
+    !is_regional && (!has_read_node || OF_READ_NODES.iter().any(|table| name.starts_with(table)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::must_agree;
+
+    #[test]
+    fn standbys_and_read_nodes_may_differ_only_in_some_settings() {
+        let of_voter_standby_and_read_node =
+            |name| [(false, false), (true, false), (false, true)].map(|(a, b)| must_agree(name, a, b));
+        assert_eq!(of_voter_standby_and_read_node("backup.to"), [true, false, false]);
+        assert_eq!(of_voter_standby_and_read_node("http.trusted_proxies"), [true, false, true]);
+        assert_eq!(of_voter_standby_and_read_node("tls.client_crl"), [true, true, true]);
+    }
+}

@@ -1,0 +1,95 @@
+//! What a backup location has besides snapshots, and how recent its history is.
+
+use super::choose::{Chosen, Trusted, list, open_store};
+use crate::backups::{RecordName, SavedSettings, SettingsRecord};
+use crate::config::Config;
+use crate::seal::Unsealed;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use storage_backup::{Restorable, Store, without_credentials};
+use storage_crypto::hex;
+
+/// How long a location that the operator did not name may take for its first answer. It may have been lost with the cluster.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(super) struct Location {
+    /// As it was given.
+    pub(super) place: String,
+    store: Store,
+    /// The newest record of each cluster, epoch and seal generation, newest first.
+    pub(super) records: Vec<(RecordName, Result<SettingsRecord, String>)>,
+}
+
+impl Location {
+    pub(super) async fn open(place: &str) -> Result<Location, String> {
+        Location::read(place, open_store(place).await?).await
+    }
+
+    pub(super) async fn open_optional(place: &str) -> Result<Location, String> {
+        let opened = tokio::time::timeout(TIMEOUT, Location::open(place)).await;
+        opened.unwrap_or_else(|_| Err(format!("{} does not answer", without_credentials(place))))
+    }
+
+    async fn read(place: &str, store: Store) -> Result<Location, String> {
+        let (mut seen, mut records) = (BTreeSet::new(), Vec::new());
+        for name in RecordName::list(&store).await.map_err(|error| error.to_string())? {
+            if seen.insert((name.cluster.clone(), name.epoch, name.generation)) {
+                let record = name.read(&store).await;
+                records.push((name, record));
+            }
+        }
+        Ok(Location { place: place.to_owned(), store, records })
+    }
+
+    /// The newest settings of this cluster, preferably of `epoch`.
+    pub(super) fn settings(&self, seal: &Unsealed, epoch: Option<u32>) -> Result<SavedSettings, String> {
+        let cluster = hex::encode(&seal.file.cluster());
+        let own = || self.records.iter().filter(|(name, _)| name.cluster == cluster);
+        let newest = own().find(|(name, _)| Some(name.epoch) == epoch).or(own().next());
+        let record = newest.ok_or("the backup has no settings")?.1.as_ref().map_err(String::clone)?;
+        record.settings(&seal.ring).ok_or_else(|| "the settings in the backup need a newer seal, or are damaged".to_owned())
+    }
+
+    /// The newest record of the live timeline, whichever root key it needs.
+    pub(super) async fn newest(&self, seal: &Unsealed, epoch: Option<u32>) -> Result<Restorable, String> {
+        let cluster = seal.file.cluster();
+        let trusted = Trusted { cluster, signer: seal.ring.snapshot_signer(&cluster).public(), has_key: &|_| true };
+        Ok(list(&self.store, epoch, &trusted).await?.0.restorable())
+    }
+}
+
+/// Orders histories by time, because record numbers repeat after a disk was reverted.
+pub(super) fn recency(history: &Restorable) -> (u32, u64) {
+    (history.epoch, history.stamp_us)
+}
+
+pub(super) fn has_later_records(place: &str, history: &Restorable) -> String {
+    format!(
+        "{} has later records than the location that is restored ({history}). Their changes, revocations and destructions are \
+         lost, unless you restore from there",
+        without_credentials(place)
+    )
+}
+
+/// Warnings for a node whose settings the operator has prepared: they may be outdated, and so may the chosen location.
+pub(super) async fn compare_with_node(config: &Config, seal: &Unsealed, chosen: &Chosen) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if let Some(place) = &config.backup.to {
+        let history = async { Location::open_optional(place).await?.newest(seal, None).await }.await.unwrap_or_default();
+        let (shown, from) = (without_credentials(place), &chosen.place);
+        if recency(&history) > recency(&chosen.restorable) && shown != *from {
+            warnings.push(has_later_records(place, &history));
+        } else if recency(&history) < recency(&chosen.restorable) && shown != *from {
+            warnings.push(format!("this node saves its backups to {shown}, not to {from}: check backup.to before you start it"));
+        }
+    }
+    let source = Location::read(&chosen.place, chosen.store.clone()).await;
+    let saved = source.and_then(|source| source.settings(seal, Some(chosen.restorable.epoch)));
+    let differing = saved.map(|saved| saved.common.differing(&config.common())).unwrap_or_default();
+    if !differing.is_empty() {
+        let names = differing.join(", ");
+        warnings
+            .push(format!("this node differs from the old cluster in {names}; `holdfast install --restore` keeps the settings"));
+    }
+    warnings
+}

@@ -1,0 +1,13 @@
+//! Whether the members agree on the common settings, and the backup has them.
+
+use super::Indicator;
+use super::indicators::warn;
+
+/// `None` while all is well.
+pub(super) fn indicator(differences: &[String], backup_failure: Option<String>) -> Option<Indicator> {
+    if differences.is_empty() {
+        return backup_failure.map(|why| warn("settings", "the settings and the seal are not backed up".to_owned()).because(why));
+    }
+    let why = format!("{}. Correct holdfast.toml, and restart that node", differences.join("; "));
+    Some(warn("settings", "other members have different settings".to_owned()).because(why))
+}
