@@ -31,7 +31,7 @@ Examples:
   holdfast cluster invite kit --host 10.0.0.2 --zone b --out node2.ticket
   holdfast cluster invite kit/node4 --ttl 15m
 
-With --host, the node is added to the kit with the settings of the others, and becomes a voter once it has caught up.
+With --host, the node is added to the kit with the cluster's current settings, and becomes a voter once it has caught up.
 Its files are stored encrypted in the cluster, and the ticket fetches them once: run `holdfast install --ticket` on the node's machine.
 Anyone with the ticket gets the node's keys.";
 
@@ -63,9 +63,21 @@ impl Invite {
         if self.node.host.is_none() {
             return self.invite(&self.directory, session, is_standby).await;
         }
-        let status =
-            session.client().await?.cluster().status(v1::StatusRequest {}).await.doing(|| "list the members".to_owned())?;
+        let client = session.client().await?;
+        let status = client.cluster().status(v1::StatusRequest {}).await.doing(|| "list the members".to_owned())?;
         let (members, peer) = (status.members, self.node.peer_address());
+        // Chosen first, because the `holdfastd kit` of a killed invitation may still be writing under its id.
+        let id = self.id.unwrap_or_else(|| next_id(&self.directory, &members));
+        // A killed invitation leaves its ticket file empty.
+        if let Some(path) =
+            self.out.as_ref().filter(|path| path.symlink_metadata().is_ok_and(|file| file.is_file() && file.len() == 0))
+        {
+            let _ = std::fs::remove_file(path);
+        }
+        if let Some(added) = KitNode::interrupted(&self.directory, &peer, &members) {
+            self.invite(&added.directory, session, is_standby).await?;
+            return added.remove_data();
+        }
         if let Some(old) = members.iter().find(|member| member.peer_address == peer && !self.learner) {
             let id = old.node_id;
             let next = if old.voter {
@@ -77,8 +89,7 @@ impl Invite {
                 Failure::new(Exit::Conflict, "cannot invite the node", format!("node {id} has the address {peer}")).next(next)
             );
         }
-        let id = self.id.unwrap_or_else(|| next_id(&self.directory, &members));
-        let added = KitNode::add(&self.directory, id, &self.node, session)?;
+        let added = KitNode::add(&self.directory, id, &self.node, &client, session).await?;
         added.check_cluster(&status.cluster_id).inspect_err(|_| added.undo())?;
         self.invite(&added.directory, session, is_standby).await.inspect_err(|_| added.undo())?;
         added.remove_data()

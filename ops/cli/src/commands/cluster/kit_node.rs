@@ -5,15 +5,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use proto_client::v1;
+use proto_client::{Client, v1};
 use storage_crypto::seal_file::SealFile;
+use tonic::Code;
 
 use crate::{
     commands::new_node::{NewNode, run_kit},
-    exit::{Exit, Failure},
+    exit::{Doing, Exit, Failure},
     node_files::SEAL,
+    secret_file::write_private,
     settings::Session,
 };
+
+/// `nodeN.inviting` has the peer address of a node whose invitation has not finished.
+const UNFINISHED: &str = "inviting";
 
 pub(super) struct KitNode {
     pub(super) directory: PathBuf,
@@ -22,7 +27,7 @@ pub(super) struct KitNode {
 }
 
 impl KitNode {
-    pub(super) fn add(kit: &Path, id: u64, node: &NewNode, session: &Session) -> Result<KitNode, Failure> {
+    pub(super) async fn add(kit: &Path, id: u64, node: &NewNode, client: &Client, session: &Session) -> Result<KitNode, Failure> {
         let directory = kit.join(format!("node{id}"));
         if directory.exists() {
             let failure =
@@ -30,8 +35,38 @@ impl KitNode {
             return Err(failure.next("omit --id, or give one that was never used"));
         }
         let added = KitNode { directory, earlier_profile: fs::read(kit.join("client.toml")).ok() };
-        run_kit(kit, &["--add", "--node", &node.plan(id)?], &node.set_flags(), session).inspect_err(|_| added.undo())?;
+        let (plan, mut options) = (node.plan(id)?, node.set_flags());
+        let scratch = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
+        match client.cluster().export_settings(v1::ExportSettingsRequest {}).await {
+            Err(error) if error.code == Code::Unimplemented => {
+                session
+                    .out
+                    .warn("the cluster runs an older release, so the node gets the kit's settings: compare them with a member's");
+            }
+            exported => {
+                let path = scratch.path().join("settings");
+                write_private(&path, exported.doing(|| "read the cluster's settings".to_owned())?.settings.as_bytes())?;
+                options.push(format!("--cluster-settings={}", path.display()));
+            }
+        }
+        // If the kit cannot be written, the next step says why.
+        let _ = fs::write(added.directory.with_extension(UNFINISHED), node.peer_address());
+        run_kit(kit, &["--add", "--node", &plan], &options, session).inspect_err(|_| added.undo())?;
         Ok(added)
+    }
+
+    /// The node that an interrupted invitation has made a learner at this address. What one left before that step is deleted.
+    pub(super) fn interrupted(kit: &Path, peer_address: &str, members: &[v1::Member]) -> Option<KitNode> {
+        let mut paths = fs::read_dir(kit).ok()?.flatten().map(|entry| entry.path());
+        let is_marker = |path: &PathBuf| path.extension().is_some_and(|extension| extension == UNFINISHED);
+        let marker =
+            paths.find(|path| is_marker(path) && fs::read_to_string(path).is_ok_and(|address| address == peer_address))?;
+        let node = KitNode { directory: marker.with_extension(""), earlier_profile: None };
+        let member = members.iter().find(|member| node.directory.ends_with(format!("node{}", member.node_id)));
+        if member.is_none() {
+            node.undo();
+        }
+        member.filter(|member| !member.voter).map(|_| node)
     }
 
     /// A node from another cluster's kit could never join, and its ticket would carry that cluster's keys.
@@ -50,6 +85,7 @@ impl KitNode {
     /// Leaves the kit as it was, after the invitation has failed.
     pub(super) fn undo(&self) {
         let _ = fs::remove_dir_all(&self.directory);
+        let _ = fs::remove_file(self.directory.with_extension(UNFINISHED));
         if let Some(profile) = &self.earlier_profile {
             let _ = fs::write(self.directory.with_file_name("client.toml"), profile);
         }
@@ -57,6 +93,7 @@ impl KitNode {
 
     /// The ticket has the only copy now, so the node cannot start twice under its id.
     pub(super) fn remove_data(&self) -> Result<(), Failure> {
+        let _ = fs::remove_file(self.directory.with_extension(UNFINISHED));
         let data = self.directory.join("data");
         fs::remove_dir_all(&data).map_err(|error| Failure::io(format!("cannot remove {}", data.display()), &error))
     }
