@@ -56,6 +56,12 @@ const DEPENDENCIES: &[Dependency] = &[
         &["host"],
         "without --host",
     ),
+    needs(
+        "install",
+        &["take-over", "test-copy", "out", "at-time", "at-revision", "name", "epoch", "no-reapply", "unseal-stdin", "dry-run"],
+        &["restore"],
+        "without --restore",
+    ),
     needs("cluster standby failback", &["ticket"], &["out"], "without --out"),
     needs("cluster standby failback", &["out"], &["ticket"], "without --ticket"),
     needs("cluster standby promote", &["wait"], &["i-accept-loss"], "without --i-accept-loss"),

@@ -1,4 +1,4 @@
-//! `holdfast install`: makes this machine a node. Its files come from a new kit, from a ticket, or from a directory.
+//! `holdfast install`: makes this machine a node. Its files come from a new kit, a ticket, a backup or a directory.
 //!
 //! Every step can be repeated. `machine` remembers an unfinished installation, and refuses to touch any other.
 
@@ -7,8 +7,11 @@ mod backups;
 mod first_server;
 mod machine;
 mod node_directory;
+mod restore;
+mod restored_node;
 
 use std::{
+    fs::{File, TryLockError},
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -17,7 +20,13 @@ use clap::{ArgGroup, Args};
 use proto_client::{Client, ClientConfig, v1};
 use serde_json::json;
 
-use self::{first_server::FirstServer, machine::Machine, node_directory::NodeDirectory};
+use self::{
+    first_server::FirstServer,
+    machine::Machine,
+    node_directory::NodeDirectory,
+    restore::{Restore, RestoreRun},
+    restored_node::RestoreNote,
+};
 use crate::{
     commands::cluster::join,
     exit::{Doing, Exit, Failure},
@@ -29,7 +38,7 @@ const EXAMPLES: &str = "\
 Examples:
   holdfast install --host 10.0.0.1 --admin ada
   holdfast install --ticket @node2.ticket
-  holdfast install --from new/node11
+  holdfast install --host 10.0.0.1 --restore /var/backups/holdfast --take-over
 
 Run it as root, after installing the package. If it fails or is interrupted, run it again. It never overwrites an installed node.";
 
@@ -37,7 +46,7 @@ Run it as root, after installing the package. If it fails or is interrupted, run
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Set up this machine as the first server, or as a further node, and start its service.
+/// Set up this machine as the first server, a further node or a restored one, and start its service.
 #[derive(Args)]
 #[command(after_help = EXAMPLES, group(ArgGroup::new("source").required(true).args(["ticket", "from", "host"])))]
 pub(crate) struct Install {
@@ -49,6 +58,8 @@ pub(crate) struct Install {
     from: Option<PathBuf>,
     #[command(flatten)]
     first_server: FirstServer,
+    #[command(flatten)]
+    restore: Restore,
     /// Without systemd: a shell command that starts or restarts the node in the background.
     #[arg(long, value_name = "COMMAND")]
     start_command: Option<String>,
@@ -63,6 +74,13 @@ impl Install {
         match (self.ticket, self.from) {
             (Some(ticket), _) => from_ticket(&machine, &ticket, session).await?,
             (None, Some(directory)) => from_directory(&machine, &absolute(&directory)?, session)?,
+            (None, None) if self.restore.restore.is_some() => {
+                let run = RestoreRun::new(&self.restore, &self.first_server, &machine, session)?;
+                if self.restore.dry_run {
+                    return run.preview();
+                }
+                run.install().await?;
+            }
             (None, None) => self.first_server.install(&machine, session).await?,
         }
         machine.finish()
@@ -101,10 +119,23 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
 fn from_directory(machine: &Machine, directory: &Path, session: &Session) -> Result<(), Failure> {
     let source = format!("--from {}", directory.display());
     let (resumes, node) = (machine.resumes(&source)?, NodeDirectory::read(directory)?);
+    let is_empty = node.is_empty();
+    if is_empty && node.is_alone_in_kit() {
+        let failure =
+            Failure::new(Exit::Conflict, "nothing was installed", "the kit's only node is empty: its restore has not succeeded");
+        return Err(failure.next("run `holdfastd restore` again, or use `holdfast install --restore`"));
+    }
     if !resumes {
         machine.begin(&source)?;
     }
     machine.install(&node, session)?;
+    if RestoreNote::read(&machine.data).is_some_and(|note| note.is_test_copy) {
+        session.out.warn(
+            "this is a test copy, which saves no backups. To replace it, run `holdfast install --restore` with --take-over",
+        );
+    } else if is_empty {
+        session.out.note("the node is empty, and serves once it reaches a node that was initialized or restored");
+    }
     report(&node, "has started", session)
 }
 
@@ -159,6 +190,11 @@ fn is_empty(directory: &Path) -> Result<bool, Failure> {
     }
     let mut entries = std::fs::read_dir(directory).map_err(cannot("read", directory))?;
     Ok(entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")))
+}
+
+/// Whether a node runs on this data directory.
+fn is_in_use(data: &Path) -> bool {
+    File::open(data.join("lock")).is_ok_and(|lock| matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
 fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> Failure + 'a {

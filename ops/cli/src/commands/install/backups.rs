@@ -3,10 +3,40 @@
 use std::{
     fs,
     os::unix::fs::{MetadataExt, chown},
+    path::Path,
+    process::Command,
 };
 
-use super::{cannot, is_empty, machine::Machine, node_directory::NodeDirectory};
-use crate::{exit::Failure, settings::Session};
+use proto_text::at_home;
+
+use super::{absolute, cannot, is_empty, machine::Machine, node_directory::NodeDirectory};
+use crate::{
+    exit::{Exit, Failure},
+    server,
+    settings::Session,
+};
+
+/// A URL, or an absolute path.
+pub(super) fn location(given: &str) -> Result<String, Failure> {
+    Ok(if given.contains("://") { given.to_owned() } else { absolute(&at_home(Path::new(given)))?.display().to_string() })
+}
+
+/// Gives the backups to the service's user, whose id may differ from that on the lost machine, unless another cluster uses them too.
+pub(super) fn take_over(machine: &Machine, node: &NodeDirectory, cluster: &str) -> Result<(), Failure> {
+    let (Some(directory), (user, group)) = (&node.backup_directory, machine.owner) else { return Ok(()) };
+    let timelines = directory.join("timelines");
+    let clusters: Vec<_> = timelines.read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name()).collect();
+    let is_foreign = |path: &Path| path.metadata().is_ok_and(|found| found.uid() != user && found.mode() & 0o022 == 0);
+    if clusters != [cluster] || !(is_foreign(directory) || is_foreign(&timelines)) {
+        return Ok(());
+    }
+    // Only the former service's files: the directory may hold others' too.
+    let former = timelines.metadata().map_err(cannot("read", &timelines))?.uid();
+    let mut command = Command::new("chown");
+    command.args(["-RPh", &format!("--from={former}"), &format!("{user}:{group}")]).arg(directory.join("."));
+    server::run(&mut command, Exit::Usage)?;
+    chown(directory, Some(user), Some(group)).map_err(cannot("change the owner of", directory))
+}
 
 /// Any voter may come to write the backups, so a directory of its own would split them.
 pub(super) fn check_shared(node: &NodeDirectory) -> Result<(), Failure> {

@@ -7,13 +7,13 @@ use std::{
 };
 
 use clap::Args;
-use proto_text::{at_home, shell_word};
+use proto_text::shell_word;
 use serde_json::json;
 
 use super::{
     absolute,
     administrators::{self, Invitation},
-    cannot, connect, is_empty,
+    backups, cannot, connect, is_empty,
     machine::Machine,
     node_directory::NodeDirectory,
     remove_directory, wait_until_ready,
@@ -28,13 +28,13 @@ use crate::{
 #[derive(Args)]
 pub(super) struct FirstServer {
     #[command(flatten)]
-    node: NewNode,
+    pub(super) node: NewNode,
     /// The user name of a first administrator. Repeat it for people who can approve each other's requests.
-    #[arg(long, value_name = "NAME", required_unless_present_any = ["ticket", "from"])]
+    #[arg(long, value_name = "NAME", required_unless_present_any = ["ticket", "from", "restore"])]
     admin: Vec<String>,
     /// The backup location: a directory, or an s3://, gs:// or az:// URL (default: /var/backups/holdfast).
     #[arg(long, value_name = "LOCATION")]
-    backup_to: Option<String>,
+    pub(super) backup_to: Option<String>,
     /// The URL that people use, such as a load balancer's (default: the node's own address).
     #[arg(long, value_name = "URL")]
     public_url: Option<String>,
@@ -44,14 +44,14 @@ pub(super) struct FirstServer {
     /// The private key of that certificate (PEM).
     #[arg(long, value_name = "FILE", requires = "public_certificate")]
     public_certificate_key: Option<PathBuf>,
-    /// Where to create the kit, which has the cluster's CA and seal (default: ./kit).
+    /// The kit to create or to restore with, which has the CA and the seal (default: ./kit).
     #[arg(long, value_name = "DIR")]
     kit: Option<PathBuf>,
 }
 
 impl FirstServer {
     pub(super) async fn install(&self, machine: &Machine, session: &Session) -> Result<(), Failure> {
-        let kit = absolute(self.kit.as_deref().unwrap_or(Path::new("kit")))?;
+        let kit = self.kit()?;
         self.prepare_kit(machine, &kit, session)?;
         let node = NodeDirectory::read(&kit.join("node1"))?;
         machine.install(&node, session)?;
@@ -60,6 +60,10 @@ impl FirstServer {
         let saved = machine.progress("invitations");
         let invitations = administrators::hand_over(&client, &kit.join("root-token"), &self.admin, &saved).await?;
         self.show(&kit, &invitations, session)
+    }
+
+    pub(super) fn kit(&self) -> Result<PathBuf, Failure> {
+        absolute(self.kit.as_deref().unwrap_or(Path::new("kit")))
     }
 
     /// Creates the kit, or applies the options that were corrected since an unfinished run.
@@ -98,8 +102,7 @@ impl FirstServer {
 
     fn kit_options(&self, machine: &Machine) -> Result<Vec<String>, Failure> {
         let backups = match &self.backup_to {
-            Some(url) if url.contains("://") => url.clone(),
-            Some(path) => absolute(&at_home(Path::new(path)))?.display().to_string(),
+            Some(given) => backups::location(given)?,
             None => machine.default_backups.display().to_string(),
         };
         let url = self.public_url.clone().unwrap_or_else(|| self.address());

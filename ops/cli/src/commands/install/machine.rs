@@ -11,19 +11,23 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{absolute, backups, cannot, is_empty, node_directory::NodeDirectory, remove_directory};
+use super::{absolute, backups, cannot, is_empty, node_directory::NodeDirectory, remove_directory, restored_node::NOTE};
 use crate::{
+    documents::dotenv,
     exit::{Exit, Failure},
+    input,
     node_files::{SEAL, SETTINGS},
     secret_file::write_private,
     settings::Session,
 };
 
 const PROGRESS: &str = "installing";
+/// Any of these in the settings directory shows that a node is or was installed.
+const NODE_FILES: [&str; 4] = [SETTINGS, SEAL, "seal.key", "tls/peer.key"];
 const DROP_IN: &str = "/etc/systemd/system/holdfast.service.d/backup.conf";
 
 pub(super) struct Machine {
-    settings: PathBuf,
+    pub(super) settings: PathBuf,
     pub(super) data: PathBuf,
     pub(super) default_backups: PathBuf,
     /// The user and the group of the service, which own the settings directory.
@@ -58,7 +62,7 @@ impl Machine {
         if unfinished.as_deref() == Some(source) {
             return Ok(true);
         }
-        let files = [SETTINGS, SEAL, "seal.key", "tls/peer.key"].map(|name| self.settings.join(name));
+        let files = NODE_FILES.map(|name| self.settings.join(name));
         let why = match files.iter().find(|path| path.symlink_metadata().is_ok()) {
             Some(path) => format!("{} exists", path.display()),
             None if is_empty(&self.data)? => return Ok(false),
@@ -69,6 +73,29 @@ impl Machine {
         let (settings, data) = (self.settings.display(), self.data.display());
         let next = format!("{resume}to replace that node, stop it and move the contents of {settings} and {data} aside");
         Err(Failure::new(Exit::Conflict, "this machine has a node already, and nothing was changed", why).next(next))
+    }
+
+    pub(super) fn is_unfinished(&self, source: &str) -> bool {
+        fs::read_to_string(self.progress("source")).is_ok_and(|unfinished| unfinished == source)
+    }
+
+    /// The variables of the service, such as credentials, that this process lacks. As for systemd, the last line with a name applies.
+    pub(super) fn variables(&self) -> Result<Vec<(String, String)>, Failure> {
+        let path = self.settings.with_file_name("default/holdfast");
+        let text = if path.exists() { input::text_of(&path)? } else { Default::default() };
+        let by_line = || text.lines().filter_map(|line| dotenv::parse(line).ok()).flat_map(|parsed| parsed.0).collect();
+        let entries = dotenv::parse(&text).map_or_else(|_| by_line(), |parsed| parsed.0).into_iter();
+        Ok(entries.filter(|entry| std::env::var_os(&entry.name).is_none()).map(|entry| (entry.name, entry.value)).collect())
+    }
+
+    /// Deletes a test copy, or a node that has never started. The note that tells them from a real node is deleted last.
+    pub(super) fn remove_node(&self) -> Result<(), Failure> {
+        let data = self.data.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+        let data = data.filter(|path| !path.ends_with("lost+found") && !path.ends_with(NOTE));
+        for path in NODE_FILES.map(|name| self.settings.join(name)).into_iter().chain(data).chain([self.data.join(NOTE)]) {
+            if path.is_file() { fs::remove_file(&path).map_err(cannot("remove", &path)) } else { remove_directory(&path) }?;
+        }
+        Ok(())
     }
 
     pub(super) fn begin(&self, source: &str) -> Result<(), Failure> {

@@ -1,7 +1,6 @@
 //! The directory from which a node is installed.
 
 use std::{
-    fs::{File, TryLockError},
     ops::Range,
     path::{Path, PathBuf},
     process::Command,
@@ -10,7 +9,7 @@ use std::{
 use proto_client::v1;
 use serde::Deserialize;
 
-use super::cannot;
+use super::{cannot, is_in_use};
 use crate::{
     commands::cluster::invite,
     exit::{Exit, Failure},
@@ -65,6 +64,20 @@ impl NodeDirectory {
         self.path.join("data")
     }
 
+    /// Whether it has no state, and initializes no cluster either.
+    pub(super) fn is_empty(&self) -> bool {
+        let has = |name: &&str| self.data().join(name).exists();
+        self.data().is_dir() && (has(&"restoring") || !["bootstrap.sealed", "plan.json", "snapshots", "wal"].iter().any(has))
+    }
+
+    /// Whether its kit knows no other node, from which it could get the state.
+    pub(super) fn is_alone_in_kit(&self) -> bool {
+        let only_address = format!("addr = [\"https://{}\"]", self.member.client_address);
+        let entries = self.path.parent().and_then(|kit| kit.read_dir().ok()).into_iter().flatten().flatten();
+        std::fs::read_to_string(self.path.with_file_name("client.toml")).is_ok_and(|profile| profile.contains(&only_address))
+            && entries.filter(|entry| entry.path().join(SETTINGS).exists()).count() == 1
+    }
+
     pub(super) fn has_key_file(&self) -> bool {
         self.path.join("seal.key").exists()
     }
@@ -84,7 +97,7 @@ impl NodeDirectory {
             let why = format!("{} is missing, so the node was installed before", data.display());
             return Err(refused(Exit::Conflict, why).next("a node that lost its data needs a new id: `holdfast cluster invite`"));
         }
-        if File::open(data.join("lock")).is_ok_and(|lock| matches!(lock.try_lock(), Err(TryLockError::WouldBlock))) {
+        if is_in_use(&data) {
             return Err(refused(Exit::Conflict, format!("a running node is using {}", data.display())).next("stop it first"));
         }
         // A node without keys has no identity yet, which the full check reports as lost data.

@@ -1,0 +1,273 @@
+//! `install --restore`: `holdfastd restore-kit` builds a new kit from the backup, and its only node is installed here.
+//!
+//! Until the node has its settings file, a repeated run restores again. Afterwards the node may have served, so a run only continues.
+
+use std::{
+    fs,
+    io::Write,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use clap::{ArgGroup, Args};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+use super::{
+    absolute, backups, cannot, connect,
+    first_server::FirstServer,
+    is_empty,
+    machine::Machine,
+    node_directory::NodeDirectory,
+    remove_directory,
+    restored_node::{self, RestoreNote},
+    wait_until_ready,
+};
+use crate::{
+    exit::{Exit, Failure},
+    input,
+    secret_file::write_private,
+    server,
+    settings::Session,
+};
+
+/// In the new kit.
+const RECEIPT: &str = "restore.json";
+
+#[derive(Args)]
+#[command(group(ArgGroup::new("role").args(["take_over", "test_copy"])))]
+pub(super) struct Restore {
+    /// Restore a lost cluster with its settings from this backup location, using the keys in --kit.
+    #[arg(long, value_name = "LOCATION", requires_all = ["host", "role"])]
+    #[arg(conflicts_with_all = ["ticket", "from", "admin", "public_url", "public_certificate", "public_certificate_key"])]
+    pub(super) restore: Option<String>,
+    /// Replace the old cluster, and fence it whenever it runs.
+    #[arg(long)]
+    take_over: bool,
+    /// Restore a trial, which changes nothing outside itself.
+    #[arg(long)]
+    test_copy: bool,
+    /// Where to create the new kit (default: ./kit-restored or ./kit-test-copy).
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Restore to this time, such as 2026-11-22T10:00:00Z.
+    #[arg(long, value_name = "TIME")]
+    at_time: Option<String>,
+    /// Restore to this record.
+    #[arg(long, value_name = "RECORD", conflicts_with = "at_time")]
+    at_revision: Option<u64>,
+    /// Restore this named snapshot.
+    #[arg(long, conflicts_with_all = ["at_time", "at_revision", "epoch"])]
+    name: Option<String>,
+    /// Restore this timeline, if the backup forks.
+    #[arg(long)]
+    epoch: Option<u32>,
+    /// Do not reapply later revocations and destructions.
+    #[arg(long)]
+    no_reapply: bool,
+    /// Read shares or the passphrase from standard input.
+    #[arg(long)]
+    unseal_stdin: bool,
+    /// Only show what would be restored.
+    #[arg(long)]
+    pub(super) dry_run: bool,
+}
+
+/// What `holdfastd restore-kit` has printed.
+#[derive(Serialize, Deserialize)]
+struct Receipt {
+    node_id: u64,
+    report: Value,
+    summary: String,
+    notes: Vec<String>,
+    /// A digest of the arguments, which may contain a password.
+    #[serde(default)]
+    arguments: String,
+}
+
+/// One run of the command.
+pub(super) struct RestoreRun<'a> {
+    options: &'a Restore,
+    machine: &'a Machine,
+    session: &'a Session,
+    /// For `holdfastd restore-kit`.
+    arguments: Vec<String>,
+    /// Shares or the passphrase, one on each line.
+    keys: Zeroizing<String>,
+    out: PathBuf,
+}
+
+impl<'a> RestoreRun<'a> {
+    pub(super) fn new(
+        options: &'a Restore,
+        server: &FirstServer,
+        machine: &'a Machine,
+        session: &'a Session,
+    ) -> Result<Self, Failure> {
+        let values = [
+            ("from", options.restore.as_deref().map(backups::location).transpose()?),
+            ("kit", Some(server.kit()?.display().to_string())),
+            ("node", Some(server.node.plan(1)?)),
+            ("settings-directory", Some(machine.settings.display().to_string())),
+            ("set=backup.to", server.backup_to.as_deref().map(backups::location).transpose()?),
+            ("at-time", options.at_time.clone()),
+            ("at-revision", options.at_revision.map(|record| record.to_string())),
+            ("name", options.name.clone()),
+            ("epoch", options.epoch.map(|epoch| epoch.to_string())),
+        ];
+        let switches =
+            [("--take-over", options.take_over), ("--test-copy", options.test_copy), ("--no-reapply", options.no_reapply)];
+        let mut arguments: Vec<String> =
+            values.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?))).collect();
+        arguments.extend(switches.into_iter().filter(|(_, is_given)| *is_given).map(|(name, _)| name.to_owned()));
+        arguments.extend(server.node.set_flags());
+        let keys = if options.unseal_stdin { input::text("-")? } else { Zeroizing::default() };
+        let default = Path::new(if options.take_over { "kit-restored" } else { "kit-test-copy" });
+        Ok(RestoreRun { options, machine, session, arguments, keys, out: absolute(options.out.as_deref().unwrap_or(default))? })
+    }
+
+    pub(super) fn preview(&self) -> Result<(), Failure> {
+        let Receipt { report, summary, notes, .. } = self.in_work_directory(|work| self.restore_into(work))?;
+        notes.iter().for_each(|note| self.session.out.warn(note));
+        self.session
+            .out
+            .show(&json!({ "role": report["role"], "report": report, "notes": notes }), |out| writeln!(out, "{summary}"))
+    }
+
+    pub(super) async fn install(&self) -> Result<(), Failure> {
+        let RestoreRun { machine, session, out, .. } = self;
+        let receipt = match self.installed()? {
+            Some(receipt) => receipt,
+            None => self.create_kit()?,
+        };
+        receipt.notes.iter().for_each(|note| session.out.warn(note));
+        let mut node = NodeDirectory::read(&out.join(format!("node{}", receipt.node_id)))?;
+        node.backup_directory.take_if(|_| self.options.test_copy);
+        let is_unfinished = machine.is_unfinished(&self.source());
+        if is_unfinished {
+            backups::take_over(machine, &node, receipt.report["cluster"].as_str().unwrap_or_default())?;
+            machine.install(&node, session)?;
+        } else {
+            session.out.note("this restore has finished before, and is not repeated");
+        }
+        let client = connect(&node, "", session).await?;
+        tokio::select! {
+            failure = restored_node::keep_unsealing(&client, receipt.node_id, &self.keys) => return Err(failure),
+            ready = wait_until_ready(&client, &node, true, session) => ready?,
+        }
+        if is_unfinished && self.options.take_over {
+            restored_node::save_snapshot(&client, &out.join("root-token"), session).await?;
+        }
+        self.show(&node, &receipt)
+    }
+
+    fn source(&self) -> String {
+        format!("--restore and --out {}", self.out.display())
+    }
+
+    fn digest(&self) -> String {
+        blake3::hash(self.arguments.join("\n").as_bytes()).to_hex().to_string()
+    }
+
+    fn receipt(&self) -> Option<Receipt> {
+        serde_json::from_slice(&fs::read(self.out.join(RECEIPT)).ok()?).ok()
+    }
+
+    fn replaces_test_copy(&self) -> bool {
+        self.options.take_over && RestoreNote::read(&self.machine.data).is_some_and(|note| note.is_restored_test_copy())
+    }
+
+    /// The result of an earlier run, if that is this machine's node.
+    fn installed(&self) -> Result<Option<Receipt>, Failure> {
+        let note = RestoreNote::read(&self.machine.data).filter(|_| self.machine.has_node() && !self.replaces_test_copy());
+        match self.receipt().filter(|receipt| note.is_some_and(|note| receipt.report["epoch"] == note.epoch)) {
+            Some(receipt) if receipt.arguments != self.digest() => {
+                let (settings, data) = (self.machine.settings.display(), self.machine.data.display());
+                Err(Failure::new(Exit::Conflict, "nothing was changed", "this machine was restored with other options").next(format!(
+                    "correct the settings in {settings}, and repeat the first command; or stop the node, and move the contents of \
+                     {settings} and {data} aside"
+                )))
+            }
+            receipt => Ok(receipt),
+        }
+    }
+
+    fn create_kit(&self) -> Result<Receipt, Failure> {
+        let (RestoreRun { machine, out, .. }, source) = (self, self.source());
+        let conflict = |why: String| Failure::new(Exit::Conflict, "nothing was restored", why);
+        if self.replaces_test_copy() {
+            if super::is_in_use(&machine.data) {
+                return Err(conflict("a test copy is running here".into())
+                    .next("stop it (`systemctl stop holdfast`), and run this again"));
+            }
+        } else if machine.resumes(&source)? && (machine.has_node() || machine.data.join("journal").exists()) {
+            return Err(
+                conflict(format!("this machine has a node, but {} lacks its kit", out.display())).next("bring the kit back")
+            );
+        }
+        if !(is_empty(out)? || (machine.is_unfinished(&source) && self.receipt().is_some())) {
+            return Err(conflict(format!("{} is not empty", out.display())).next("name a new directory with --out"));
+        }
+        self.in_work_directory(|work| {
+            let (receipt, kit, earlier) = (self.restore_into(work)?, work.join("kit"), work.join("earlier"));
+            if self.options.take_over && receipt.report["role"] != "live" {
+                return Err(
+                    conflict("the snapshot is from a test copy".into()).next("name the backup location of the real cluster")
+                );
+            }
+            NodeDirectory::read(&kit.join(format!("node{}", receipt.node_id)))?.check()?;
+            write_private(&kit.join(RECEIPT), &serde_json::to_vec(&receipt).expect("strings always serialize"))?;
+            if !machine.is_unfinished(&source) {
+                machine.begin(&source)?;
+            }
+            machine.remove_node()?;
+            if out.exists() {
+                remove_directory(&earlier)?;
+                fs::rename(out, earlier).map_err(cannot("replace", out))?;
+            }
+            fs::rename(kit, out).map_err(cannot("create", out))?;
+            Ok(receipt)
+        })
+    }
+
+    fn in_work_directory(&self, work: impl FnOnce(&Path) -> Result<Receipt, Failure>) -> Result<Receipt, Failure> {
+        let directory = self.out.with_added_extension("installing");
+        fs::create_dir_all(&directory).map_err(cannot("create", &directory))?;
+        let result = work(&directory);
+        remove_directory(&directory).and(result)
+    }
+
+    fn restore_into(&self, work: &Path) -> Result<Receipt, Failure> {
+        self.session.out.note("reading the backup");
+        let program = server::program(None)?;
+        let mut command = Command::new(&program);
+        command.args(["restore-kit", "--unseal-stdin", "--work"]).arg(work).args(&self.arguments);
+        command.args(self.options.dry_run.then_some("--dry-run")).envs(self.machine.variables()?);
+        let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let mut child = child.map_err(cannot("run", &program))?;
+        // If it ends without reading, its own error says why.
+        let _ = child.stdin.take().map(|mut stdin| stdin.write_all(self.keys.as_bytes()));
+        let printed = server::outcome(&command, child.wait_with_output().map_err(cannot("run", &program))?, Exit::Unexpected)
+            .map_err(|failure| Failure::new(Exit::Unexpected, "nothing was restored", failure.why()))?;
+        let receipt = serde_json::from_slice(&printed)
+            .map_err(|error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string()))?;
+        Ok(Receipt { arguments: self.digest(), ..receipt })
+    }
+
+    fn show(&self, node: &NodeDirectory, Receipt { node_id, report, summary, notes, .. }: &Receipt) -> Result<(), Failure> {
+        let (address, kit) = (format!("https://{}", node.member.client_address), self.out.display());
+        let document = json!({
+            "node_id": node_id, "address": address, "kit": self.out, "token_file": self.out.join("root-token"),
+            "role": report["role"], "report": report, "notes": notes,
+        });
+        self.session.out.show(&document, |out| {
+            let state = if self.options.take_over { "and has saved a backup" } else { "as a test copy" };
+            writeln!(out, "{summary}\n\nNode {node_id} is running at {address}, {state}.")?;
+            writeln!(out, "To use its root token, set HOLDFAST_CONFIG={kit}/client.toml")?;
+            let next =
+                if self.options.take_over { "Then revoke the token, and move this kit to the safe" } else { "Afterwards delete" };
+            writeln!(out, "{next}: {kit}")
+        })
+    }
+}
