@@ -2,7 +2,7 @@
 
 mod backup;
 mod checkpoints;
-mod common;
+mod cluster_wide;
 mod http;
 mod journal;
 mod loading;
@@ -24,7 +24,7 @@ pub(crate) use self::storage::CacheBudget;
 pub use self::storage::StorageConfig;
 pub use backup::BackupConfig;
 pub use checkpoints::CheckpointsConfig;
-pub use common::CommonSettings;
+pub use cluster_wide::CommonSettings;
 pub use http::HttpConfig;
 pub use journal::JournalConfig;
 pub use loading::ConfigError;
