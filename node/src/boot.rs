@@ -164,7 +164,7 @@ impl Node {
 
     async fn connect(config: Config, ambient: Ambient, local: Local, opened: Opened, ports: Ports) -> Result<Node, BootError> {
         let Ports { peer_listener, client_listener, certificates, trust, channels, clock, desk: seal_desk } = ports;
-        let (id, published) = (local.owner.node, opened.published.clone());
+        let (id, published, silence) = (local.owner.node, opened.published.clone(), Arc::<Silence>::default());
         let replica_config = config.replication.replica(&storage_crypto::hex::encode(&local.owner.cluster));
         let transport = GrpcTransport::new(channels.clone(), opened.epoch.clone());
         let (acknowledged, awaited) = (transport.acknowledged().clone(), transport.awaited_commits().clone());
@@ -177,9 +177,8 @@ impl Node {
         tasks::decide_while_leading(proposer, submissions, &mut others);
         tasks::watch(&mut others, &opened.materializer, &opened.stores);
         let backups = parts::open_backups(&config, &ambient, &local, &opened, &replica, &channels)?;
-        let (holdings, silence) = (parts::holdings(&local, &opened), Arc::<Silence>::default());
         let greetings = Greetings::new((&config, &ambient.disk, &published), &local.sealing, &clock, &replica, &channels);
-        let standbys = Standbys::new(&replica, &published, &channels);
+        let (holdings, standbys) = (parts::holdings(&local, &opened), Standbys::new(&replica, &published, &channels));
         let promoter = parts::promoter(&config, &ambient, &opened, &replica, &channels, &gate);
         let routes =
             parts::peer_routes((&greetings, &standbys), &desk, (&holdings, seal_desk.keeper()), &opened, &backups, &promoter);

@@ -155,7 +155,7 @@ pub(super) fn start_managers(
     until(stop, tasks, leadership::prefer_healthy_zone(replica.clone()));
     until(stop, tasks, members::silence::watch(silence.clone(), door.engine.clone(), replica.clone()));
     until(stop, tasks, members::keep_told(door.engine.clone(), replica.clone(), ambient.build.clone()));
-    until(stop, tasks, health.clone().look_around());
+    until(stop, tasks, health.clone().look_around(ambient.disk.clone()));
     until(stop, tasks, refusals::tell(door.clone()));
     let traced = door.clone();
     until(stop, tasks, async move { traced.traces.send(traced.outgoing.clone(), traced.node_id).await });

@@ -16,6 +16,7 @@ use raft::timeline::read_position;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
+use storage::Disk;
 use storage_backup::without_credentials;
 use storage_crypto::hex;
 use zeroize::Zeroizing;
@@ -71,7 +72,7 @@ impl NewKit {
         let seal = seals.into_iter().nth(used).expect("the index of a seal");
         let old = read_position(&backup.chosen.position).map_err(failed("the position of the snapshot"))?.members;
         let id = backup.folded.standing.state.members().next_number() + IDS_SKIPPED;
-        let config = self.create(id, &seal, saved.as_ref(), wish.dry_run, &mut notes)?;
+        let config = self.create(&*ambient.disk, id, &seal, saved.as_ref(), wish.dry_run, &mut notes)?;
         if wish.intent == Intent::TakeOver {
             self.check_destination(&config, &seal, &backup, &wish).await.map_err(failed("the backup location"))?;
             let written = crate::fencing::write_predecessors(&*ambient.disk, &config.node.data, &old);
@@ -127,6 +128,7 @@ impl NewKit {
 
     fn create(
         &self,
+        disk: &dyn Disk,
         id: u64,
         seal: &Unsealed,
         saved: Option<&SavedSettings>,
@@ -143,7 +145,8 @@ impl NewKit {
         }
         let node = NodePlan { id, ..self.node.clone() };
         kit::create_restored(&self.out, &node, like, seal, saved.map(|saved| &saved.common)).map_err(failed(DOING))?;
-        let placed = saved.filter(|_| !dry_run).map(|saved| self.place_files(saved, notes)).transpose().map_err(failed(DOING))?;
+        let placed =
+            saved.filter(|_| !dry_run).map(|saved| self.place_files(disk, saved, notes)).transpose().map_err(failed(DOING))?;
         let overrides = [placed.unwrap_or_default(), self.overrides.clone()].concat();
         kit::apply_overrides(&self.out, &[id], &overrides).map_err(failed(DOING))?;
         kit::cover_public_url(&self.out, &[id]).map_err(failed(DOING))?;
@@ -152,7 +155,7 @@ impl NewKit {
     }
 
     /// Writes the public files that this machine lacks, and returns their settings. It writes only below the settings directory.
-    fn place_files(&self, saved: &SavedSettings, notes: &mut Vec<String>) -> io::Result<Vec<String>> {
+    fn place_files(&self, disk: &dyn Disk, saved: &SavedSettings, notes: &mut Vec<String>) -> io::Result<Vec<String>> {
         let mut overrides = Vec::new();
         for (name, path) in saved.common.public_files() {
             let (original, contents) = (Path::new(path), saved.files.get(name).and_then(|text| hex::decode(text).ok()));
@@ -163,7 +166,7 @@ impl NewKit {
                     notes.push(format!("{path} is missing here, so {name} names the backup's copy, {}", target.display()));
                 }
                 target.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-                storage::disk::replace(&storage::RealDisk, &target, &contents)?;
+                storage::disk::replace(disk, &target, &contents)?;
             }
             overrides.push(format!("{name}={}", target.display()));
         }

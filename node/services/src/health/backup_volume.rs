@@ -5,8 +5,9 @@ use parking_lot::Mutex;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
-use storage::RealDisk;
+use storage::Disk;
 use url::Url;
 
 /// In the data directory: the path of the backup directory that was last seen on another file system.
@@ -34,11 +35,11 @@ impl BackupVolume {
     }
 
     /// Runs on every node, because any may become the leader. A file server that hangs blocks only this check.
-    pub(super) async fn watch(&self) {
+    pub(super) async fn watch(&self, disk: Arc<dyn Disk>) {
         let Some(directory) = &self.directory else { return };
         loop {
-            let (data, directory) = (self.data.clone(), directory.clone());
-            if let Ok(warning) = raft::offload(move || check(&data, &directory)).await {
+            let (disk, data, directory) = (disk.clone(), self.data.clone(), directory.clone());
+            if let Ok(warning) = raft::offload(move || check(&*disk, &data, &directory)).await {
                 *self.warning.lock() = warning;
             }
             tokio::time::sleep(CHECK_EVERY).await;
@@ -46,13 +47,13 @@ impl BackupVolume {
     }
 }
 
-fn check(data: &Path, directory: &Path) -> Option<String> {
+fn check(disk: &dyn Disk, data: &Path, directory: &Path) -> Option<String> {
     let is_separate = directory.metadata().ok()?.dev() != data.metadata().ok()?.dev();
     let (marker, name) = (data.join(MARKER), directory.as_os_str().as_bytes());
     let was_separate = std::fs::read(&marker).is_ok_and(|stored| stored == name);
     if is_separate && !was_separate {
         // The next check tries again, and other indicators report a data directory that cannot be written.
-        let _ = storage::disk::replace(&RealDisk, &marker, name);
+        let _ = storage::disk::replace(disk, &marker, name);
     }
     (was_separate && !is_separate).then(|| {
         format!(
@@ -76,10 +77,10 @@ mod tests {
         let warns_on = |volume: &Path| {
             let _ = std::fs::remove_file(&directory);
             std::os::unix::fs::symlink(volume, &directory).unwrap();
-            check(data, &directory).is_some()
+            check(&storage::RealDisk, data, &directory).is_some()
         };
         assert_eq!([data, other_volume, data, data, other_volume].map(warns_on), [false, false, true, true, false]);
-        assert_eq!(check(data, data), None, "backup.to was changed");
+        assert_eq!(check(&storage::RealDisk, data, data), None, "backup.to was changed");
         std::fs::remove_file(data.join(MARKER)).unwrap();
         assert!(!warns_on(data));
     }

@@ -210,8 +210,8 @@ impl Health {
     }
 
     /// Looks at what lies around the node, until it is dropped by whoever runs it.
-    pub async fn look_around(self: Arc<Self>) {
-        futures::future::join(Arc::clone(&self.surroundings).keep_looking(), self.backup_volume.watch()).await;
+    pub async fn look_around(self: Arc<Self>, disk: Arc<dyn storage::Disk>) {
+        futures::future::join(Arc::clone(&self.surroundings).keep_looking(), self.backup_volume.watch(disk)).await;
     }
 
     /// How the node is now, or was a moment ago.
