@@ -94,8 +94,8 @@ impl Recover {
             |error: serde_json::Error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string());
         let report: Report = serde_json::from_slice(&said).map_err(unreadable)?;
         if self.i_accept_loss {
-            // Scripts parse the server's JSON, with or without `-o json`.
-            if session.out.is_terminal && session.out.format() == Format::Table {
+            // Scripts parse the server's JSON, with or without `-o json`. They cannot if the notes share its terminal.
+            if session.out.is_terminal && io::IsTerminal::is_terminal(&io::stderr()) && session.out.format() == Format::Table {
                 session.out.text(&summary(&report))?;
             } else {
                 session.out.text(&String::from_utf8_lossy(&said))?;
