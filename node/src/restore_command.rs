@@ -49,6 +49,9 @@ pub(crate) struct RestoreKit {
     /// Where the service keeps its settings
     #[arg(long)]
     settings_directory: PathBuf,
+    /// Accept a seal that the cluster has replaced since
+    #[arg(long)]
+    allow_earlier_seal: bool,
 }
 
 #[derive(clap::Args)]
@@ -152,7 +155,7 @@ impl Restore {
 
 impl RestoreKit {
     pub(crate) fn run(self) -> Result<(), Failure> {
-        let RestoreKit { source, kit, work, node, set, settings_directory } = self;
+        let RestoreKit { source, kit, work, node, set, settings_directory, allow_earlier_seal } = self;
         let (out, started) = (work.join("kit"), Instant::now());
         let (wish, texts) = (source.wish(out.join("root-token"))?, if source.unseal_stdin { read_texts()? } else { Vec::new() });
         // The process of a killed `holdfast install` may still be writing here.
@@ -160,7 +163,8 @@ impl RestoreKit {
         if out.exists() {
             std::fs::remove_dir_all(&out).map_err(failed)?;
         }
-        let new = NewKit { kit, out, node, overrides: set, variables: variables().collect(), settings_directory };
+        let new =
+            NewKit { kit, out, node, overrides: set, variables: variables().collect(), settings_directory, allow_earlier_seal };
         let (mut report, notes) = block_on(new.restore(&Ambient::real(), texts, wish, &mut |_, _, _| ()))?.map_err(failed)?;
         // The kit is still to be moved.
         report.token_file = None;

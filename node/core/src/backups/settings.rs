@@ -6,8 +6,12 @@ use crate::config::{CommonSettings, Config};
 use crate::engine::Engine;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use storage_backup::Store;
 use storage_crypto::{Entropy, hex};
+
+/// A former backup location may be gone.
+const FORMER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// This node's opened seal. It is a trait because the seal's module depends on this one.
 pub trait SealSource: Send + Sync {
@@ -16,7 +20,7 @@ pub trait SealSource: Send + Sync {
 }
 
 pub struct SettingsBackup {
-    common: CommonSettings,
+    settings: SavedSettings,
     seal: Arc<dyn SealSource>,
     /// The Raft term and the seal's generation when the location was last found up to date.
     saved: tokio::sync::Mutex<Option<(u64, u64)>>,
@@ -25,13 +29,13 @@ pub struct SettingsBackup {
 
 impl SettingsBackup {
     pub fn new(config: &Config, seal: Arc<dyn SealSource>) -> SettingsBackup {
-        SettingsBackup { common: config.common(), seal, saved: Default::default(), failure: Default::default() }
+        SettingsBackup { settings: SavedSettings::of(config), seal, saved: Default::default(), failure: Default::default() }
     }
 
     /// A [`SettingsExport`] as JSON.
     pub fn export(&self, entropy: &dyn Entropy) -> String {
-        let (seal, (plain, withheld)) = (self.seal.parts(), self.common.without_credentials());
-        let record = SettingsRecord::new(&seal, &SavedSettings { common: self.common.clone(), files: BTreeMap::new() }, entropy);
+        let (seal, (plain, withheld)) = (self.seal.parts(), self.settings.common.without_credentials());
+        let record = SettingsRecord::new(&seal, &self.settings, entropy);
         let export =
             SettingsExport { record, plain, withheld, seal_kind: seal.0.kind(), root_versions: seal.2.versions().collect() };
         serde_json::to_string(&export).expect("texts and numbers always serialize")
@@ -62,24 +66,25 @@ impl SettingsBackup {
     }
 
     async fn try_save(&self, engine: &Engine, store: &Store) -> Result<(), BackupError> {
-        let (common, seal, epoch) = (self.common.clone(), self.seal.parts(), engine.view().state.epoch());
-        let settings = raft::offload(move || SavedSettings { files: public_files(&common), common }).await.map_err(failed)?;
-        let ((file, key, ring), mut stored) = (&seal, RecordName::list(store).await?);
+        let (own, seal, epoch) = (self.settings.clone(), self.seal.parts(), engine.view().state.epoch());
+        let settings = raft::offload(move || SavedSettings { files: public_files(&own.common), ..own }).await.map_err(failed)?;
+        let ((file, key, ring), stored) = (&seal, RecordName::list(store).await?);
         let cluster = hex::encode(&file.cluster());
-        stored.retain(|name| name.cluster == cluster);
-        if let Some(newest) = stored.iter().find(|name| name.epoch == epoch)
+        if let Some(newest) = stored.iter().find(|name| name.cluster == cluster && name.epoch == epoch)
             && let Ok(record) = newest.read(store).await
             && record.seal_file(key.key()).as_ref() == Some(file)
             && record.settings(ring).as_ref() == Some(&settings)
         {
             return Ok(());
         }
-        let sequence = stored.first().map_or(1, |newest| newest.sequence.saturating_add(1));
-        let name = RecordName { sequence, cluster, epoch, generation: file.generation() };
         let record = SettingsRecord::new(&seal, &settings, engine.sealing.entropy());
-        store.write_object(&name.path(), serde_json::to_vec(&record).map_err(failed)?).await?;
+        let earlier = record.append(store, epoch, file.generation()).await?;
+        let former = engine.view().state.recovery().saved().map(|saved| saved.snapshot.to.clone());
+        if let Some(former) = former.filter(|former| former != store.place()) {
+            let _ = tokio::time::timeout(FORMER_TIMEOUT, record_move(former, &record, epoch, file.generation())).await;
+        }
         // An earlier seal file would still open for the former key holders.
-        for old in stored.iter().filter(|old| old.epoch == epoch || old.generation < name.generation) {
+        for old in earlier.iter().filter(|old| old.epoch == epoch || old.generation < file.generation()) {
             if let Err(error) = store.delete_object(&old.path()).await {
                 tracing::debug!(%error, "earlier copies of the settings were not deleted");
                 break;
@@ -87,6 +92,13 @@ impl SettingsBackup {
         }
         Ok(())
     }
+}
+
+/// Leads a restore from the former location to the new one. A restored copy must not redirect the restores of its original.
+async fn record_move(former: String, record: &SettingsRecord, epoch: u32, generation: u64) -> Option<()> {
+    let store = raft::offload(move || Store::existing(&former)).await.ok()?.ok()?;
+    RecordName::list(&store).await.ok()?.iter().find(|name| name.cluster == record.cluster && name.epoch == epoch)?;
+    record.append(&store, epoch, generation).await.ok().map(drop)
 }
 
 /// A restore names each file that is missing here.

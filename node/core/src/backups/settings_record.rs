@@ -7,7 +7,7 @@
 //! settings/CLUSTER-SEQUENCE-EPOCH-GENERATION      a `SettingsRecord` as JSON
 //! ```
 
-use crate::config::CommonSettings;
+use crate::config::{CommonSettings, Config};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage_backup::{Store, StoreError};
@@ -34,11 +34,20 @@ pub(crate) struct SettingsRecord {
     settings: String,
 }
 
-#[derive(PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SavedSettings {
     pub(crate) common: CommonSettings,
     /// The contents of the public files, by setting, in hexadecimal.
     pub(crate) files: BTreeMap<String, String>,
+    /// The leader's [`Config::endpoints`]. They are not copied, but a node that lacks one is told.
+    pub(crate) endpoints: BTreeMap<String, String>,
+}
+
+impl SavedSettings {
+    /// Without the files.
+    pub(crate) fn of(config: &Config) -> SavedSettings {
+        SavedSettings { common: config.common(), files: BTreeMap::new(), endpoints: config.endpoints() }
+    }
 }
 
 /// What the cluster gives to a kit for a new node.
@@ -54,7 +63,7 @@ pub(crate) struct SettingsExport {
 }
 
 impl SettingsRecord {
-    pub(super) fn new((file, key, ring): &SealParts, settings: &SavedSettings, entropy: &dyn Entropy) -> SettingsRecord {
+    pub(crate) fn new((file, key, ring): &SealParts, settings: &SavedSettings, entropy: &dyn Entropy) -> SettingsRecord {
         let encrypt = |key: &Key, version: u32, plaintext: &[u8]| {
             let key = key.derive(KEY_CONTEXT, &file.cluster());
             hex::encode(&storage_crypto::seal(&key, version, &Binding::new(Purpose::Bootstrap), plaintext, entropy))
@@ -67,6 +76,16 @@ impl SettingsRecord {
             seal: encrypt(key.key(), 1, &file.to_json()),
             settings: encrypt(root, version, &serde_json::to_vec(settings).expect("texts and numbers always serialize")),
         }
+    }
+
+    /// Stores it as the cluster's newest record, and returns the names of the earlier ones.
+    pub(crate) async fn append(&self, store: &Store, epoch: u32, generation: u64) -> Result<Vec<RecordName>, StoreError> {
+        let mut earlier = RecordName::list(store).await?;
+        earlier.retain(|name| name.cluster == self.cluster);
+        let sequence = earlier.first().map_or(1, |newest| newest.sequence.saturating_add(1));
+        let name = RecordName { sequence, cluster: self.cluster.clone(), epoch, generation };
+        store.write_object(&name.path(), serde_json::to_vec(self).expect("texts and numbers always serialize")).await?;
+        Ok(earlier)
     }
 
     /// `None` unless this is the seal key.
@@ -90,7 +109,7 @@ impl SettingsRecord {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RecordName {
     /// One more than the cluster's newest in this location.
-    pub(super) sequence: u64,
+    sequence: u64,
     pub(crate) cluster: String,
     pub(crate) epoch: u32,
     /// Of the seal file.
@@ -136,7 +155,7 @@ mod tests {
 
     #[test]
     fn only_the_seal_key_yields_the_seal_file_and_only_the_root_key_the_settings() {
-        let saved = SavedSettings { common: serde_json::from_str(r#"{"limits.burst":3}"#).unwrap(), files: BTreeMap::new() };
+        let saved: SavedSettings = serde_json::from_str(r#"{"common":{"limits.burst":3},"files":{},"endpoints":{}}"#).unwrap();
         let (own, other) = (seal(), seal());
         let record = SettingsRecord::new(&own, &saved, &OsEntropy);
         assert_eq!((record.seal_file(own.1.key()), record.seal_file(other.1.key())), (Some(own.0), None));

@@ -89,6 +89,13 @@ impl Config {
         CommonSettings(values.collect())
     }
 
+    /// A node's own settings on which load balancers and clients depend, if they are set.
+    pub(crate) fn endpoints(&self) -> BTreeMap<String, String> {
+        let certificate = self.tls.public_files().map(|[chain, _]| chain.display().to_string());
+        let values = [("listen.health", self.listen.health.clone()), ("tls.public_certificate", certificate)];
+        values.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    }
+
     /// These settings with the values of `common`. A relative path stays if the other node has the same one.
     pub(crate) fn with_common(&self, common: &CommonSettings) -> Result<Config, ConfigError> {
         let invalid = |cause: String| ConfigError::Overlay { origin: "the cluster's settings".into(), cause };

@@ -60,7 +60,7 @@ pub struct Config {
     /// This node's log output, written to standard error.
     #[serde(default)]
     pub log: LogConfig,
-    /// Raft timeouts and sizes. Use the same values on all nodes.
+    /// Raft timeouts and sizes.
     #[serde(default)]
     pub replication: ReplicationConfig,
     /// Read nodes: non-voting members that join and leave by themselves.
@@ -82,13 +82,13 @@ pub struct Config {
     /// object stores or key management services.
     #[serde(default, skip_serializing_if = "OutgoingConfig::is_default")]
     pub outgoing: OutgoingConfig,
-    /// Snapshots for disaster recovery, saved by the leader. Use the same on all nodes.
+    /// Snapshots for disaster recovery, saved by the leader.
     #[serde(default)]
     pub backup: BackupConfig,
-    /// How long records of the journal (audit log) stay on the nodes, and where they are copied. Use the same values on all nodes.
+    /// How long records of the journal (audit log) stay on the nodes, and where they are copied.
     #[serde(default, skip_serializing_if = "JournalConfig::is_default")]
     pub journal: JournalConfig,
-    /// Signed checkpoints of the journal (audit log). Use the same values on all nodes.
+    /// Signed checkpoints of the journal (audit log).
     #[serde(default, skip_serializing_if = "CheckpointsConfig::is_default")]
     pub checkpoints: CheckpointsConfig,
     /// Background integrity checks of the disk, which find damage before the data is needed.

@@ -21,9 +21,13 @@ pub fn add_invited_node(kit: &Path, node: &NodePlan, export: &Path) -> Result<Ve
         let withheld = export.withheld.join(", ");
         notes.push(format!("did not get the cluster's {withheld}, which may hold a credential: set that on its machine"));
     }
+    let health = saved.as_ref().and_then(|saved| saved.endpoints.get("listen.health").cloned());
     let (common, home) = (saved.map_or(export.plain, |saved| saved.common), node_directory(kit, id));
     lay_out_added(kit, node)?;
-    let changed = settings_in(&home)?.common().differing(&common);
+    let from_kit = settings_in(&home)?;
+    let health = health.filter(|_| from_kit.listen.health.is_none());
+    notes.extend(health.map(|address| format!("gets listen.health only from --set; the leader has {address}")));
+    let changed = from_kit.common().differing(&common);
     if !changed.is_empty() {
         notes.push(format!("starts from the running cluster's {}; the kit has other values", changed.join(", ")));
     }

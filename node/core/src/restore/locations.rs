@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Location {
     /// As it was given.
     pub(super) place: String,
-    store: Store,
+    pub(super) store: Store,
     /// The newest record of each cluster, epoch and seal generation, newest first.
     pub(super) records: Vec<(RecordName, Result<SettingsRecord, String>)>,
 }
@@ -42,12 +42,22 @@ impl Location {
     }
 
     /// The newest settings of this cluster, preferably of `epoch`.
-    pub(super) fn settings(&self, seal: &Unsealed, epoch: Option<u32>) -> Result<SavedSettings, String> {
-        let cluster = hex::encode(&seal.file.cluster());
+    pub(super) fn settings(&self, seals: &[Unsealed], epoch: u32) -> Result<SavedSettings, String> {
+        let cluster = hex::encode(&seals[0].file.cluster());
         let own = || self.records.iter().filter(|(name, _)| name.cluster == cluster);
-        let newest = own().find(|(name, _)| Some(name.epoch) == epoch).or(own().next());
+        let newest = own().find(|(name, _)| name.epoch == epoch).or(own().next());
         let record = newest.ok_or("the backup has no settings")?.1.as_ref().map_err(String::clone)?;
-        record.settings(&seal.ring).ok_or_else(|| "the settings in the backup need a newer seal, or are damaged".to_owned())
+        seals
+            .iter()
+            .find_map(|seal| record.settings(&seal.ring))
+            .ok_or_else(|| "the settings in the backup need a newer seal, or are damaged".to_owned())
+    }
+
+    /// The locations that its settings name: the original of a copy, or the one to which the backup has moved.
+    pub(super) fn leads_to(&self, seals: &[Unsealed]) -> BTreeSet<String> {
+        let records = self.records.iter().filter_map(|(_, record)| record.as_ref().ok());
+        let saved = records.filter_map(|record| seals.iter().find_map(|seal| record.settings(&seal.ring)));
+        saved.filter_map(|saved| Some(saved.common.text("backup.to")?.to_owned())).collect()
     }
 
     /// The newest record of the live timeline, whichever root key it needs.
@@ -84,7 +94,7 @@ pub(super) async fn compare_with_node(config: &Config, seal: &Unsealed, chosen: 
         }
     }
     let source = Location::read(&chosen.place, chosen.store.clone()).await;
-    let saved = source.and_then(|source| source.settings(seal, Some(chosen.restorable.epoch)));
+    let saved = source.and_then(|source| source.settings(std::slice::from_ref(seal), chosen.restorable.epoch));
     let differing = saved.map(|saved| saved.common.differing(&config.common())).unwrap_or_default();
     if !differing.is_empty() {
         let names = differing.join(", ");

@@ -20,6 +20,7 @@ mod promotion;
 mod recover;
 mod rejoin;
 mod sealed_members;
+mod search;
 mod survivor;
 mod unseal;
 mod values;

@@ -1,12 +1,12 @@
 //! The offline part of `holdfast install --restore`: a new kit whose only node has the lost cluster's state, settings and seal.
 
-use super::locations::{Location, has_later_records, recency};
-use super::plan::{Point, Wish};
+use super::locations::{Location, recency};
+use super::plan::Wish;
 use super::planner::Intent;
 use super::unseal::{CURRENT_KEY, OperatorKeys};
-use super::{Backup, Progress, RestoreReport, read_backup, write_node};
+use super::{Backup, Progress, RestoreReport, search, write_node};
 use crate::ambient::{Ambient, BootError, failed};
-use crate::backups::SavedSettings;
+use crate::backups::{SavedSettings, SettingsRecord};
 use crate::config::{Config, SealConfig};
 use crate::kit::{self, NodePlan};
 use crate::ownership::give_to_owner;
@@ -17,14 +17,12 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use storage::Disk;
-use storage_backup::without_credentials;
+use storage_backup::{Liveness, without_credentials};
 use storage_crypto::hex;
 use zeroize::Zeroizing;
 
 /// The new id skips at least this many, because nodes may have joined after the restore point.
 const IDS_SKIPPED: u64 = 9;
-/// The last state of an abandoned history is below this folder of a location.
-const ABANDONED: &str = "/abandoned/";
 
 pub struct NewKit {
     /// The earlier kit, or a directory with only its seal. It is not changed.
@@ -37,6 +35,8 @@ pub struct NewKit {
     pub variables: Vec<(String, String)>,
     /// Where the service keeps its settings. Public files that this machine lacks are written there.
     pub settings_directory: PathBuf,
+    /// Accept a seal that the cluster has replaced since.
+    pub allow_earlier_seal: bool,
 }
 
 impl NewKit {
@@ -54,32 +54,49 @@ impl NewKit {
         let (kms, kit_location) = self.kit_settings()?;
         let mut keys = OperatorKeys::gather(&self.kit, texts, &Keeper::new(ambient, &kms)).await;
         let mut notes = Vec::new();
-        let mut locations = self.reachable(&wish.from, kit_location, &mut keys, &mut notes).await?;
-        let seals = keys.open(&locations).map_err(failed("unseal"))?;
-        notes.extend(prefer_newest(&mut locations, &seals[0], &mut wish).await);
-        let outdated = outdated_seal(&locations, &seals[0]);
-        let explained = |error: BootError| BootError {
-            cause: [error.cause].into_iter().chain(outdated.clone()).collect::<Vec<_>>().join("; "),
-            ..error
-        };
-        let (used, backup) = read_with_any(&seals, ambient, &wish, progress).await.map_err(explained)?;
-        let saved = locations.iter().map(|location| location.settings(&seals[0], Some(backup.chosen.restorable.epoch)));
+        let others = [self.given_destination(), kit_location.as_deref()];
+        let mut locations = search::reachable(&wish.from, &others, &mut keys, &mut notes).await?;
+        let mut seals = keys.open(&locations).map_err(failed("unseal"))?;
+        let newer = search::sort_newest_first(&mut locations, &seals[0]).await;
+        if has_later_seal(&locations[0], &seals[0]) {
+            let why = format!("the given keys open only a retired seal. {CURRENT_KEY}");
+            if !self.allow_earlier_seal {
+                return Err(failed("unseal")(format!("{why}. If the current keys are lost, add --allow-earlier-seal")));
+            }
+            notes.push("the node has a retired seal: run `holdfast operator rekey`".to_owned());
+        }
+        let (used, backup) = search::read_newest(newer, &seals, ambient, &mut wish, &mut notes, progress).await?;
+        notes.extend((used > 0).then(|| "the node has an earlier seal, which this snapshot needs: rotate its keys".to_owned()));
+        let saved = locations.iter().map(|location| location.settings(&seals, backup.chosen.restorable.epoch));
         let saved = saved.reduce(|first, other| first.or_else(|why| other.map_err(|_| why))).transpose();
         let saved =
             saved.inspect_err(|why| notes.push(format!("{why}, so the node has the kit's settings: check them"))).ok().flatten();
-        notes.extend(outdated.map(|why| format!("the node has an earlier seal: {why}")));
-        notes.extend((used > 0).then(|| "the node has an earlier seal, which this snapshot needs: rotate its keys".to_owned()));
-        let seal = seals.into_iter().nth(used).expect("the index of a seal");
+        let seal = seals.swap_remove(used);
         let old = read_position(&backup.chosen.position).map_err(failed("the position of the snapshot"))?.members;
         let id = backup.folded.standing.state.members().next_number() + IDS_SKIPPED;
-        let config = self.create(&*ambient.disk, id, &seal, saved.as_ref(), wish.dry_run, &mut notes)?;
+        let config = self.create(&*ambient.disk, id, &seal, saved.as_ref(), &wish, &mut notes)?;
+        let lacking = saved.iter().flat_map(|saved| &saved.endpoints).filter(|(name, _)| !config.endpoints().contains_key(*name));
+        notes.extend(lacking.map(|(name, value)| format!("the old leader had {name} = {value}, which this node lacks")));
+        if wish.intent == Intent::TakeOver && wish.dry_run {
+            notes.extend(running_owner(&locations[0], &seal).await);
+        }
         if wish.intent == Intent::TakeOver {
             self.check_destination(&config, &seal, &backup, &wish).await.map_err(failed("the backup location"))?;
             let written = crate::fencing::write_predecessors(&*ambient.disk, &config.node.data, &old);
             written.map_err(failed("write the data directory"))?;
         }
         let members = BTreeMap::from([(id, config.member())]);
-        Ok((write_node(&config, ambient, (seal, backup), members, &wish, progress).await?, notes))
+        let parts = (seal.file.clone(), seal.key.duplicate(), seal.ring.duplicate());
+        let report = write_node(&config, ambient, (seal, backup), members, &wish, progress).await?;
+        let former = saved.as_ref().and_then(|saved| saved.common.text("backup.to"));
+        let former = former
+            .filter(|former| config.backup.to.as_deref() != Some(former) && wish.intent == Intent::TakeOver && !wish.dry_run);
+        if let Some(Location { store, .. }) = locations.iter().find(|location| Some(location.place.as_str()) == former) {
+            let record = SettingsRecord::new(&parts, &SavedSettings::of(&config), &*ambient.entropy);
+            let failure = record.append(store, report.epoch, parts.0.generation()).await.err();
+            notes.extend(failure.map(|error| format!("a restore from the former location will not find the new one: {error}")));
+        }
+        Ok((report, notes))
     }
 
     /// How to reach the KMS, and the kit's `backup.to`. The backup cannot supply the former, because nothing has authenticated it yet.
@@ -100,39 +117,13 @@ impl NewKit {
         self.overrides.iter().rev().find_map(|pair| pair.strip_prefix("backup.to="))
     }
 
-    /// The named location first. It may be a copy, whose settings lead to the original.
-    async fn reachable(
-        &self,
-        from: &str,
-        kit_location: Option<String>,
-        keys: &mut OperatorKeys,
-        notes: &mut Vec<String>,
-    ) -> Result<Vec<Location>, BootError> {
-        let mut locations = vec![Location::open(from).await.map_err(failed("open the backup location"))?];
-        let others = [from.rsplit_once(ABANDONED).map(|(whole, _)| whole), self.given_destination(), kit_location.as_deref()];
-        for place in others.into_iter().flatten() {
-            if locations.iter().all(|known| known.place != place) {
-                locations.extend(Location::open_optional(place).await);
-            }
-        }
-        let saved = keys.open(&locations).and_then(|seals| locations[0].settings(&seals[0], None)).ok();
-        let original = saved.as_ref().and_then(|saved| saved.common.text("backup.to"));
-        if let Some(place) = original.filter(|place| locations.iter().all(|known| known.place != *place)) {
-            match Location::open_optional(place).await {
-                Ok(location) => locations.push(location),
-                Err(why) => notes.push(format!("the cluster's own backup location may have later records, but {why}")),
-            }
-        }
-        Ok(locations)
-    }
-
     fn create(
         &self,
         disk: &dyn Disk,
         id: u64,
         seal: &Unsealed,
         saved: Option<&SavedSettings>,
-        dry_run: bool,
+        wish: &Wish,
         notes: &mut Vec<String>,
     ) -> Result<Config, BootError> {
         const DOING: &str = "create the new kit";
@@ -145,8 +136,11 @@ impl NewKit {
         }
         let node = NodePlan { id, ..self.node.clone() };
         kit::create_restored(&self.out, &node, like, seal, saved.map(|saved| &saved.common)).map_err(failed(DOING))?;
-        let placed =
-            saved.filter(|_| !dry_run).map(|saved| self.place_files(disk, saved, notes)).transpose().map_err(failed(DOING))?;
+        let placed = saved
+            .filter(|_| !wish.dry_run)
+            .map(|saved| self.place_files(disk, saved, wish.intent, notes))
+            .transpose()
+            .map_err(failed(DOING))?;
         let overrides = [placed.unwrap_or_default(), self.overrides.clone()].concat();
         kit::apply_overrides(&self.out, &[id], &overrides).map_err(failed(DOING))?;
         kit::cover_public_url(&self.out, &[id]).map_err(failed(DOING))?;
@@ -155,13 +149,23 @@ impl NewKit {
     }
 
     /// Writes the public files that this machine lacks, and returns their settings. It writes only below the settings directory.
-    fn place_files(&self, disk: &dyn Disk, saved: &SavedSettings, notes: &mut Vec<String>) -> io::Result<Vec<String>> {
+    fn place_files(
+        &self,
+        disk: &dyn Disk,
+        saved: &SavedSettings,
+        intent: Intent,
+        notes: &mut Vec<String>,
+    ) -> io::Result<Vec<String>> {
         let mut overrides = Vec::new();
         for (name, path) in saved.common.public_files() {
             let (original, contents) = (Path::new(path), saved.files.get(name).and_then(|text| hex::decode(text).ok()));
             let mut target = original.to_owned();
+            if std::fs::read(original).is_ok_and(|found| contents.as_ref().is_some_and(|saved| *saved != found)) {
+                notes.push(format!("{path} differs from the backup's copy, and was kept: check that it is current"));
+            }
             if let Some(contents) = contents.filter(|_| !original.exists()) {
-                if !original.starts_with(&self.settings_directory) || path.contains("..") {
+                // A later takeover must not take the file of a trial for the operator's own.
+                if intent == Intent::TestCopy || !original.starts_with(&self.settings_directory) || path.contains("..") {
                     target = self.settings_directory.join(name).join(original.file_name().unwrap_or_default());
                     notes.push(format!("{path} is missing here, so {name} names the backup's copy, {}", target.display()));
                 }
@@ -192,50 +196,17 @@ impl NewKit {
     }
 }
 
-/// Restores from the location with the newest history, and moves it to the front, unless the operator has chosen a history.
-async fn prefer_newest(locations: &mut [Location], seal: &Unsealed, wish: &mut Wish) -> Option<String> {
-    if locations.len() == 1 {
-        return None;
-    }
-    let mut newest = (0, locations[0].newest(seal, None).await.ok()?);
-    for (index, location) in locations.iter().enumerate().skip(1) {
-        match location.newest(seal, None).await {
-            Ok(history) if recency(&history) > recency(&newest.1) => newest = (index, history),
-            _ => {}
-        }
-    }
-    let (index, history) = Some(newest).filter(|(index, _)| *index > 0)?;
-    locations.swap(0, index);
-    if wish.at != Point::Newest || wish.name.is_some() || wish.epoch.is_some() || wish.from.contains(ABANDONED) {
-        return Some(has_later_records(&locations[0].place, &history));
-    }
-    let named = without_credentials(&std::mem::replace(&mut wish.from, locations[0].place.clone()));
-    Some(format!("the restore uses {}, which has later records than {named}", without_credentials(&wish.from)))
-}
-
-/// Says so if the backup has a later seal that the operator's keys do not open.
-fn outdated_seal(locations: &[Location], seal: &Unsealed) -> Option<String> {
+/// Whether the backup has a later seal, which the operator's keys do not open.
+fn has_later_seal(location: &Location, seal: &Unsealed) -> bool {
     let cluster = hex::encode(&seal.file.cluster());
-    let (newest, _) = locations[0].records.iter().find(|(name, _)| name.cluster == cluster)?;
-    (newest.generation > seal.file.generation())
-        .then(|| format!("the given keys do not open the cluster's last seal. {CURRENT_KEY}"))
+    let newest = location.records.iter().find(|(name, _)| name.cluster == cluster);
+    newest.is_some_and(|(name, _)| name.generation > seal.file.generation())
 }
 
-/// Returns which seal opened the snapshots, or the newest one's error.
-async fn read_with_any(
-    seals: &[Unsealed],
-    ambient: &Ambient,
-    wish: &Wish,
-    progress: Progress<'_>,
-) -> Result<(usize, Backup), BootError> {
-    let error = match read_backup(&seals[0], ambient, wish, progress).await {
-        Ok(backup) => return Ok((0, backup)),
-        Err(error) => error,
-    };
-    for (index, seal) in seals.iter().enumerate().skip(1) {
-        if let Ok(backup) = read_backup(seal, ambient, wish, progress).await {
-            return Ok((index, backup));
-        }
+async fn running_owner(location: &Location, seal: &Unsealed) -> Option<String> {
+    let cluster = seal.file.cluster();
+    match location.store.liveness(&hex::encode(&cluster), &seal.ring.snapshot_signer(&cluster).public().to_string()).await {
+        Ok(Liveness::Alive(owner)) => Some(format!("the old cluster is running, and a takeover would fence it: {owner}")),
+        _ => None,
     }
-    Err(error)
 }

@@ -25,7 +25,7 @@ All settings of `holdfast.toml`. `holdfastd kit` writes the file of each node; m
 
 `holdfastd server --config holdfast.toml --check` validates the settings and exits. An unknown name is an error.
 
-A changed setting applies when the node restarts. Only `log.level` also applies on a reload (SIGHUP).
+A changed setting applies when the node restarts. Only `log.level` also applies on a reload (SIGHUP). Most must be [equal on all nodes](backups.md#settings-and-the-seal).
 
 Settings of the command line are [options of every command](commands.md#options-of-every-command).
 

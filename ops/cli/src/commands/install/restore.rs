@@ -69,6 +69,9 @@ pub(super) struct Restore {
     /// Read shares or the passphrase from standard input.
     #[arg(long)]
     unseal_stdin: bool,
+    /// Use a retired seal, if the current keys are lost.
+    #[arg(long)]
+    allow_earlier_seal: bool,
     /// Only show what would be restored.
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -116,8 +119,12 @@ impl<'a> RestoreRun<'a> {
             ("name", options.name.clone()),
             ("epoch", options.epoch.map(|epoch| epoch.to_string())),
         ];
-        let switches =
-            [("--take-over", options.take_over), ("--test-copy", options.test_copy), ("--no-reapply", options.no_reapply)];
+        let switches = [
+            ("--take-over", options.take_over),
+            ("--test-copy", options.test_copy),
+            ("--no-reapply", options.no_reapply),
+            ("--allow-earlier-seal", options.allow_earlier_seal),
+        ];
         let mut arguments: Vec<String> =
             values.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?))).collect();
         arguments.extend(switches.into_iter().filter(|(_, is_given)| *is_given).map(|(name, _)| name.to_owned()));
@@ -149,17 +156,17 @@ impl<'a> RestoreRun<'a> {
             backups::take_over(machine, &node, receipt.report["cluster"].as_str().unwrap_or_default())?;
             machine.install(&node, session)?;
         } else {
-            session.out.note("this restore has finished before, and is not repeated");
+            session.out.warn("this restore has finished before, so the backup was not read again");
         }
         let client = connect(&node, "", session).await?;
         tokio::select! {
-            failure = restored_node::keep_unsealing(&client, receipt.node_id, &self.keys) => return Err(failure),
+            failure = restored_node::keep_unsealing(&client, receipt.node_id, &self.keys), if !node.has_key_file() => return Err(failure),
             ready = wait_until_ready(&client, &node, true, session) => ready?,
         }
         if is_unfinished && self.options.take_over {
             restored_node::save_snapshot(&client, &out.join("root-token"), session).await?;
         }
-        self.show(&node, &receipt)
+        self.show(&node, &receipt, !is_unfinished)
     }
 
     fn source(&self) -> String {
@@ -255,18 +262,26 @@ impl<'a> RestoreRun<'a> {
         Ok(Receipt { arguments: self.digest(), ..receipt })
     }
 
-    fn show(&self, node: &NodeDirectory, Receipt { node_id, report, summary, notes, .. }: &Receipt) -> Result<(), Failure> {
+    fn show(
+        &self,
+        node: &NodeDirectory,
+        Receipt { node_id, report, summary, notes, .. }: &Receipt,
+        is_repeated: bool,
+    ) -> Result<(), Failure> {
         let (address, kit) = (format!("https://{}", node.member.client_address), self.out.display());
         let document = json!({
             "node_id": node_id, "address": address, "kit": self.out, "token_file": self.out.join("root-token"),
-            "role": report["role"], "report": report, "notes": notes,
+            "role": report["role"], "report": report, "notes": notes, "repeated": is_repeated,
         });
         self.session.out.show(&document, |out| {
             let state = if self.options.take_over { "and has saved a backup" } else { "as a test copy" };
             writeln!(out, "{summary}\n\nNode {node_id} is running at {address}, {state}.")?;
             writeln!(out, "To use its root token, set HOLDFAST_CONFIG={kit}/client.toml")?;
-            let next =
-                if self.options.take_over { "Then revoke the token, and move this kit to the safe" } else { "Afterwards delete" };
+            let next = if self.options.take_over {
+                "Then revoke the token, and move this kit to the safe"
+            } else {
+                "Afterwards stop the node, and delete its settings, its data and this kit"
+            };
             writeln!(out, "{next}: {kit}")
         })
     }
