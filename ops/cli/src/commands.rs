@@ -191,7 +191,7 @@ commands! {
     /// Search, follow, verify and export the audit log (journal).
     #[command(subcommand)]
     Audit(audit::Command),
-    /// Set up this machine as the first server, or as a further node.
+    /// Set up this machine as a first, further or restored node.
     Install(Box<install::Install>),
     /// Show the cluster's status and manage its members.
     #[command(subcommand)]
