@@ -288,15 +288,15 @@ systemctl start holdfast'
 }
 when_all_nodes_are_lost() {
     desk 'printf kept | holdfast put app/key - -e production
-holdfast snapshot save
-mkdir -p seal
-cp kit/node1/seal.json kit/node1/seal.key seal/'
+holdfast snapshot save'
     for machine in "${nodes[@]}"; do lose "$machine"; done
+    desk 'scp -pr kit root@10.0.0.1: && mv kit kit-lost && rm -f node*.ticket'
     page=ops/docs/operate/region-loss.md
-    walk on desk "Restore a lost cluster"
+    walk on node1 "Restore a lost cluster"
+    on node1 bash -ec 'cd /root; rm -r kit; mv kit-restored kit'
     page=ops/docs/operate/install.md
-    for machine in "${nodes[@]}"; do walk on "$machine" "Install from a kit"; done
-    settings=new/client.toml
+    walk on desk "Keep the kit"
+    desk "$(block "Add two nodes" sh)"
     well
     [ "$(desk 'holdfast get app/key -e production -o raw')" = kept ] || fail "a secret did not come back"
 }

@@ -18,9 +18,8 @@ DENIED, UNAUTHENTICATED = 4, 5
 class Server(Machine):
     def guide(self, examples):
         places = {URL: self.url, "/var/backups/holdfast": self.home / "var/backups/holdfast", "--host 10.0.0.1": self.host}
-        addresses = {"10.0.0.1:7100": f"127.0.0.1:{self.port}", "10.0.0.1:7200": f"127.0.0.1:{self.peer_port}"}
-        commands = {"apt-get install": ":", "chown -R": ":", "holdfast install": self.install}
-        return Guide("operate/one-server.md", examples | places | addresses | commands)
+        commands = {"apt-get install": ":", "holdfast install": self.install}
+        return Guide("operate/one-server.md", examples | places | commands)
 
     def follow(self, guide, *headings):
         return guide.run(*headings, cwd=self.home, variables=self.variables)
@@ -54,14 +53,17 @@ def server(company, tmp_path_factory):
         yield server
 
 
-def test_the_backups_and_the_kit_restore_a_lost_server(server, tmp_path):
+def test_the_released_commands_restore_a_lost_server_from_the_backups_and_the_kit(server, tmp_path):
     server.stop()
     # With a copy of the location, the restored server does not fence the one that the other test uses.
     for folder in ("var/backups", "kit"):
         shutil.copytree(server.home / folder, tmp_path / folder)
     server.sh("sh restart; holdfast env list")
     with Server(tmp_path) as restored:
-        restored.follow(restored.guide({"--like kit": "--like kit --set backup.to=/var/backups/holdfast"}), "Restore")
+        backups = tmp_path / "var/backups/holdfast"
+        restored.sh(f"""holdfastd kit --out new --around kit/node1 --like kit --set backup.to={backups} {restored.plan(11)}
+            holdfastd restore --config new/node11/holdfast.toml --from {backups} --kit new --token-file new/root-token
+            {restored.install} --from new/node11""")
         restored.variables |= {"HOLDFAST_CONFIG": "new/client.toml"}
         assert restored.sh("holdfast get shop/key -e production -o raw") == "first"
         restored.sh("holdfast snapshot save; cp new/root-token old-token")

@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from .cluster import BUSY_MACHINE, TRUST_STORE
@@ -17,7 +17,9 @@ from .totp import totp_code
 class Machine:
     """`install` is the command for this machine, and `host` its address as flags. A `with` block is its service manager."""
 
-    def __init__(self, home: Path) -> None:
+    def __init__(self, home: Path, overrides: Sequence[str] = BUSY_MACHINE) -> None:
+        """The service starts with `overrides` as flags, which take precedence over its file."""
+        self._overrides = overrides
         self.home, self.settings, self.data = home, home / "etc/holdfast", home / "var/lib/holdfast"
         self.port, self.peer_port = free_ports(2)
         self.url, self.host = (
@@ -27,6 +29,8 @@ class Machine:
         self.variables = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(home), "HOLDFAST_TIMEOUT": "90s"}
         self.install = f"holdfast install --root {home} --start-command 'sh {home}/restart'"
         self.node: subprocess.Popen[bytes] | None = None
+        # All that `sh` has printed.
+        self.transcript = ""
         home.mkdir(parents=True, exist_ok=True)
         os.mkfifo(home / "requests")
         (home / "restart").write_text(f"cd {home}; echo $$ > requests; until [ -e started-$$ ]; do sleep 0.05; done")
@@ -46,8 +50,13 @@ class Machine:
         done = subprocess.run(
             ["bash", "-ec", script], cwd=self.home, env=self.variables, input="", capture_output=True, text=True
         )
+        self.transcript += done.stdout + done.stderr
         assert done.returncode == code, f"{script}: exit code {done.returncode}\n{done.stderr}"
         return done.stderr if code else done.stdout
+
+    def plan(self, node: int) -> str:
+        """The flag of `holdfastd kit` for a node on this machine."""
+        return f"--node id={node},zone=a,client=127.0.0.1:{self.port},peer=127.0.0.1:{self.peer_port}"
 
     def stop(self) -> None:
         if self.node:
@@ -60,7 +69,7 @@ class Machine:
             "holdfastd",
             "server",
             f"--config={self.settings}/holdfast.toml",
-            *(f"--set={setting}" for setting in BUSY_MACHINE),
+            *(f"--set={setting}" for setting in self._overrides),
         ]
         variables = self.variables | {"SSL_CERT_FILE": TRUST_STORE, "SSL_CERT_DIR": ""}
         with open(self._requests) as requests, (self.home / "node.log").open("ab") as log:
