@@ -6,6 +6,7 @@ import socket
 import subprocess
 
 import pytest
+from hosts import files
 from testkit import IS_DRILL, REPOSITORY, Guide, Machine, accept_invitation, until
 
 URL = "https://holdfast.example.org:7100"
@@ -15,10 +16,6 @@ USAGE, UNAUTHENTICATED, CONFLICT, UNAVAILABLE = 2, 5, 6, 7
 def log_in(machine, output):
     script = Guide("operate/one-server.md", {URL: machine.url}).script("Log in")
     accept_invitation(script, re.search(r"(?m)^https://\S+", output)[0], machine.home, machine.variables)
-
-
-def files(folder):
-    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
 def test_no_procedure_of_the_manual_edits_a_file_with_sed():
