@@ -93,7 +93,7 @@ OPTIONAL: list[Suite] = [
     Script("drills", f"{DRILLS}/chaos-smoke.sh 90s regions", programs=CHAOS),
     Script("drills", "ops/released/check.sh 3dd53686", variables=LONG_FORM),
     Pytest("drills", RECOVERY, RECOVERY_DRILLS, variables=LONG_FORM),
-    journeys("drills", "test_installation.py::*killed_again*", "test_one_address.py", variables=LONG_FORM),
+    journeys("drills", "test_installation.py::*killed_again*", "test_one_address.py", "test_total_loss.py", variables=LONG_FORM),
     Nextest("mysql", ["mysql8"], slots=2, needs=["mysql"]),
     Nextest("kubernetes", ["kube_apiserver"], needs=["kubernetes"]),
     Pytest("chart", "cluster-tests/kubernetes", needs=["helm"]),
