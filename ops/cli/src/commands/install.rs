@@ -96,8 +96,13 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
     // The ticket works once, so its files are kept until the installation has finished.
     let (fetched, partial) = (machine.progress("node"), machine.progress("node.partial"));
     if !fetched.exists() {
+        let was_interrupted = partial.exists();
         remove_directory(&partial)?;
-        join::download(&ticket, &partial, session).await?;
+        let advice = "an interrupted run on this machine may have used the ticket: check its address in `holdfast audit query \
+                      --operation wrap.unwrap`, then remove the learner and invite it again";
+        join::download(&ticket, &partial, session).await.map_err(|failure| {
+            if was_interrupted && failure.why().contains("unwrapped") { failure.next(advice) } else { failure }
+        })?;
         std::fs::rename(&partial, &fetched).map_err(cannot("create", &fetched))?;
     }
     let node = NodeDirectory::read(&fetched)?;

@@ -68,13 +68,14 @@ impl Invite {
         let (members, peer) = (status.members, self.node.peer_address());
         // Chosen first, because the `holdfastd kit` of a killed invitation may still be writing under its id.
         let id = self.id.unwrap_or_else(|| next_id(&self.directory, &members));
-        // A killed invitation leaves its ticket file empty.
+        let interrupted = KitNode::interrupted(&self.directory, &peer, &members);
+        let is_left_over = |text: String| text.is_empty() || (interrupted.is_some() && Ticket::parse(&text).is_ok());
         if let Some(path) =
-            self.out.as_ref().filter(|path| path.symlink_metadata().is_ok_and(|file| file.is_file() && file.len() == 0))
+            self.out.as_ref().filter(|path| path.is_file() && std::fs::read_to_string(path).is_ok_and(is_left_over))
         {
             let _ = std::fs::remove_file(path);
         }
-        if let Some(added) = KitNode::interrupted(&self.directory, &peer, &members) {
+        if let Some(added) = interrupted {
             self.invite(&added.directory, session, is_standby).await?;
             return added.remove_data();
         }
@@ -205,7 +206,8 @@ async fn wrap_and_add(
     let id = guest.node_id;
     let request = v1::WrapRequest { about: format!("files of node {id}"), contents: Bytes::from_owner(files.pack()), ttl_ms };
     let wrapped = client.wrapping().wrap(request).await.doing(|| format!("wrap the files of node {id}"))?;
-    if is_there {
+    // An interrupted request may have added the learner without noting its promotion.
+    if is_there && !guest.auto_promote {
         return Ok(wrapped);
     }
     match client.cluster().add_learner(guest.clone()).await {
