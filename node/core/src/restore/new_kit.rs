@@ -130,7 +130,7 @@ impl NewKit {
         let like = kit::settings_there(&self.kit).filter(|_| self.kit.join("ca.key").exists()).map(|_| self.kit.as_path());
         if like.is_none() {
             notes.push(format!(
-                "{} is not a whole kit, so there is a new CA: give every client the new ca.pem",
+                "{} is not a whole kit, so there is a new CA: give every client the new ca.pem. Old nodes are fenced only through a shared backup.to",
                 self.kit.display()
             ));
         }

@@ -8,6 +8,6 @@ pub(super) fn indicator(differences: &[String], backup_failure: Option<String>) 
     if differences.is_empty() {
         return backup_failure.map(|why| warn("settings", "the settings and the seal are not backed up".to_owned()).because(why));
     }
-    let why = format!("{}. Correct holdfast.toml, and restart that node", differences.join("; "));
+    let why = format!("{}. Correct holdfast.toml there or here, and restart the node", differences.join("; "));
     Some(warn("settings", "other members have different settings".to_owned()).because(why))
 }
