@@ -91,7 +91,9 @@ def test_a_refused_restore_and_a_preview_change_nothing(old, new):
 
 
 def test_a_restore_from_an_older_copy_uses_the_newest_history_and_its_settings(old, new):
-    restore(new, old.off_site, "--test-copy --name earlier")
+    preview = new.json(restore_command(new, old.off_site, "--take-over --name earlier --dry-run"))
+    assert "app/leaked" in str(preview["report"]["later"]["reapplied"])
+    restore(new, old.off_site, "--test-copy")
     assert new.get("app/key") == "older"
     new.stop()
     restore(new, old.off_site, "--take-over")
@@ -127,26 +129,31 @@ def test_a_takeover_with_another_location_fences_the_old_server_when_it_returns(
     assert new.get("app/key") == "newer"
 
 
-def test_the_restored_kit_leads_the_next_restore_to_the_new_location(old, new):
+def test_a_former_location_leads_a_restore_through_a_takeover_and_a_move(old, new):
     restore(new, old.backups, f"--take-over --backup-to {new.home}/elsewhere")
+    new.edit_settings({"backup.to": new.home / "third"})
+    new.restart()
     new.put("app/key", "restored")
     new.sh("holdfast snapshot save")
     new.stop()
-    new.sh("rm -r etc var kit; mv kit-restored kit")
+    new.sh("rm -r etc var kit-restored")
     restore(new, old.backups, "--take-over")
     assert new.get("app/key") == "restored"
-    assert new.read_settings()["backup.to"] == str(new.home / "elsewhere")
+    assert new.read_settings()["backup.to"] == str(new.home / "third")
 
 
 def test_the_current_shares_and_the_first_kit_restore(old, new):
     old.restart()
     shares = old.json("holdfast operator rekey --shares 3 --threshold 2 --no-verify < kit/node1/seal.key")["shares"]
+    old.sh("holdfast snapshot save")
+    assert "retired seal" in new.sh("! " + restore_command(new, old.backups, "--take-over 2>&1"))
+    new.sh(restore_command(new, old.backups, "--test-copy --allow-earlier-seal --dry-run"))
     old.sh("holdfast operator rotate")
     old.put("app/key", "rekeyed")
     old.sh("holdfast snapshot save")
     old.stop()
     # The kit's key still opens the older snapshots, but using them would lose the last write.
-    new.sh("! " + restore_command(new, old.backups, "--take-over"))
+    new.sh("! " + restore_command(new, old.backups, "--take-over --allow-earlier-seal"))
     (new.home / "shares").write_text("\n".join(shares[1:]))
     new.sh("! head -1 shares | " + restore_command(new, old.backups, "--take-over --unseal-stdin"))
     restore(new, old.backups, "--take-over --unseal-stdin < shares")

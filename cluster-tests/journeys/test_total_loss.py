@@ -144,7 +144,9 @@ def grow(first, *others):
         examples |= {f"--host 10.0.0.{number}": host.host, f"ssh root@10.0.0.{number} holdfast install": host.install}
     invite, join, *rest = Guide("operate/install.md", examples).blocks("Add two nodes")[0].splitlines()
     assert any("the ticket of node" in output for output in killed_runs(first, invite, first.home, ["kit/node2", "node2.ticket"]))
-    assert any("joined as a voter" in output for output in killed_runs(first, join, others[0].home, INSTALL_STEPS[1:]))
+    # A ticket works once, so a kill while its answer is in transit needs a new invitation.
+    joins = killed_runs(first, join, others[0].home, INSTALL_STEPS[1:], at_any_time=False)
+    assert any("joined as a voter" in output for output in joins)
     first.sh("\n".join(rest))
     assert [member["voter"] for member in first.json("holdfast cluster status")["members"]] == [True] * 3
 
@@ -165,10 +167,10 @@ def restore(host, safe, backups):
     return repeated["node_id"]
 
 
-def killed_runs(host, script, folder, steps):
+def killed_runs(host, script, folder, steps, at_any_time=IS_DRILL):
     """Kills the script at each step, and starts it again, until it finishes. Yields the output of each run. None may fail."""
     delays = ((None, 0.02 * 1.2**attempt) for attempt in itertools.count())
-    for step, delay in delays if IS_DRILL else ((step, 300) for step in [*steps, None]):
+    for step, delay in delays if at_any_time else ((step, 300) for step in [*steps, None]):
         with tempfile.TemporaryFile("w+") as log:
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
             process = subprocess.Popen(["bash", "-ec", script], cwd=host.home, env=host.variables, process_group=0, **streams)
