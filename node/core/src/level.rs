@@ -27,7 +27,8 @@ use storage::{planted, snapshot};
 /// 14: exposures are recorded.
 /// 15: refusals of changes are final.
 /// 16: fingerprints of credentials, and revocations.
-const LEVEL: u32 = 16;
+/// 17: more kinds of change requests.
+const LEVEL: u32 = 17;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);

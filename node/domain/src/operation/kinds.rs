@@ -56,10 +56,12 @@ pub const FINAL_ANSWERS_LEVEL: u32 = 15;
 pub const EVIDENCE_LEVEL: u32 = FINAL_ANSWERS_LEVEL;
 /// From this feature level on, versions have the fingerprints and the age of their credentials, and revocations are recorded.
 pub const CREDENTIALS_LEVEL: u32 = 16;
+/// From this feature level on, edits of policies and identity providers can be approved, and proposed values can be revealed.
+pub const APPROVALS_LEVEL: u32 = 17;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 16;
+pub const NEWEST_LEVEL: u32 = 17;
 
 impl Operation {
     /// Whether it is a look at the journal.
