@@ -55,7 +55,9 @@ served! {
 impl AdministrationService {
     async fn grant(&self, call: Call<v1::GrantPoliciesRequest>) -> Reply<v1::AdministrationResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyGrant);
-        let parsed = admin_requests::grant(&message).map(AdministrationCommand::Grant);
+        let grantee = admin_requests::resolve_grantee(&self.0, &caller, &message.grantee).await;
+        let grant = grantee.and_then(|grantee| admin_requests::grant(&v1::GrantPoliciesRequest { grantee, ..message.clone() }));
+        let parsed = grant.map(AdministrationCommand::Grant);
         Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
     }
 

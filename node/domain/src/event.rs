@@ -325,10 +325,7 @@ impl Event {
             Event::Members(event) => event.varying_bytes(),
             Event::Area(event) => event.recorded().varying_bytes(),
             Event::Rotation(event) => event.varying_bytes(),
-            Event::PolicyPut { rules, .. } => {
-                let fixed = limits::PATH_BYTES_MAX + limits::NAME_BYTES_MAX + 16;
-                rules.iter().map(|rule| fixed + rule.conditions.size_hint()).sum()
-            }
+            Event::PolicyPut { rules, .. } => rules.iter().map(Rule::size_hint).sum(),
             Event::SecretVersionsDeleted { versions, .. }
             | Event::SecretVersionsUndeleted { versions, .. }
             | Event::SecretVersionsDestroyed { versions, .. } => versions.len() * 9,

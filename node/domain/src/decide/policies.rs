@@ -29,7 +29,13 @@ pub(super) const DELEGATE: &str = "--delegate --propose";
 impl Desk<'_> {
     pub(super) fn put_policy(&self, name: PolicyName, rules: Vec<Rule>) -> Decided {
         self.permit_system(Capability::Policies, name.as_str())?;
-        self.check_changeable(&name)?;
+        self.check_changeable(&name)
+            .map_err(|denial| denial.because(&self.how_to_propose_edit(&name, Some(rules.as_slice()))))?;
+        self.write_policy(name, rules)
+    }
+
+    /// Writes a policy for a caller who may change it, alone or with an approval.
+    pub(super) fn write_policy(&self, name: PolicyName, rules: Vec<Rule>) -> Decided {
         check_rules(&rules)?;
         let old = self.state.policies.get(&name);
         if old.is_none() && self.state.policies.len() >= limits::POLICIES_MAX {
@@ -58,7 +64,12 @@ impl Desk<'_> {
 
     pub(super) fn delete_policy(&self, name: PolicyName) -> Decided {
         self.permit_system(Capability::Policies, name.as_str())?;
-        self.check_changeable(&name)?;
+        self.check_changeable(&name).map_err(|denial| denial.because(&self.how_to_propose_edit(&name, None)))?;
+        self.remove_policy(name)
+    }
+
+    /// As `write_policy`, for a deletion.
+    pub(super) fn remove_policy(&self, name: PolicyName) -> Decided {
         self.state.policies.get(&name).ok_or_else(|| Rejection::not_found("policy", &name))?;
         Ok((vec![Event::PolicyDeleted { name }], Answer::Done))
     }
@@ -299,9 +310,7 @@ impl Desk<'_> {
 
     /// Refuses a change of a policy that the caller holds, by this token or by another way that is open to him.
     pub(super) fn check_changeable(&self, name: &PolicyName) -> Result<(), Rejection> {
-        if name.as_str() == ROOT {
-            return Err(Rejection::invalid("the policy root cannot be changed"));
-        }
+        check_not_root(name)?;
         // In Vault, a caller may write a policy that their own token has.
         if self.delegation().is_some_and(|delegation| self.state.manages_policy(delegation.request, name.as_str())) {
             return Ok(());
@@ -414,6 +423,13 @@ impl Desk<'_> {
 
 fn looked(operation: Operation, subject: String) -> (Vec<Event>, Answer) {
     (vec![Event::Observed { operation, environment: None, subject }], Answer::Done)
+}
+
+pub(super) fn check_not_root(name: &PolicyName) -> Result<(), Rejection> {
+    if name.as_str() == ROOT {
+        return Err(Rejection::invalid("the policy root cannot be changed"));
+    }
+    Ok(())
 }
 
 pub(super) fn check_counts(policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {

@@ -4,6 +4,7 @@ use super::capability::{Capabilities, Capability};
 use super::condition::Conditions;
 use super::pattern::PathPattern;
 use crate::ids::{EnvironmentName, PolicyName, Stamp};
+use crate::limits;
 use serde::{Deserialize, Serialize};
 
 /// Some rules under a name.
@@ -47,6 +48,17 @@ impl Rule {
     /// Whether the rule is about `capability` there, on some subject.
     pub(super) fn is_of(&self, capability: Capability, environment: Option<&EnvironmentName>) -> bool {
         self.capabilities.effective().has(capability) && (self.environment.is_none() || self.environment.as_ref() == environment)
+    }
+
+    /// At most how many bytes it takes in the log.
+    pub(crate) fn size_hint(&self) -> usize {
+        limits::PATH_BYTES_MAX + limits::NAME_BYTES_MAX + 16 + self.conditions.size_hint()
+    }
+
+    /// `ENV:PATH:CAPABILITIES`, as the command line takes it.
+    pub(crate) fn as_argument(&self) -> String {
+        let environment = self.environment.as_ref().map_or("*", EnvironmentName::as_str);
+        format!("{environment}:{}:{}", self.path, Vec::from_iter(self.capabilities.words()).join(","))
     }
 
     /// `allow`, `deny`.

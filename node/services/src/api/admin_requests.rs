@@ -1,7 +1,11 @@
 //! Converts administrative requests from and to their messages.
 
-use node_domain::areas::administration::{AdminRequest, Grantee, PolicyGrant};
+use crate::api::{convert, people, policy_rules};
+use crate::request::{Caller, ServiceContext};
+use node_domain::areas::administration::{AdminRequest, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval};
+use node_domain::command::Expectation;
 use node_domain::ids::{IdentityName, PolicyName};
+use node_domain::operation::APPROVALS_LEVEL;
 use node_domain::{Rejection, State};
 use proto::v1::{self, admin_request::Kind};
 
@@ -14,6 +18,54 @@ pub fn grant(message: &v1::GrantPoliciesRequest) -> Result<PolicyGrant, Rejectio
     Ok(PolicyGrant { to: Grantee::parse(&message.grantee)?, policies, ttl_ms: message.ttl_ms })
 }
 
+/// The grantee as `KIND/NAME`, if `text` is another name of a person whom the caller may look up. Otherwise `text` itself.
+///
+/// # Errors
+/// If the name is ambiguous, or if users can choose it themselves.
+pub async fn resolve_grantee(services: &ServiceContext, caller: &Caller, text: &str) -> Result<String, Rejection> {
+    let name = match Grantee::parse(text) {
+        Ok(Grantee::Entity(name)) if services.view().state.areas().entities.named(false, &name).is_none() => name,
+        Err(_) if !text.is_empty() => text.strip_prefix("user/").unwrap_or(text).to_owned(),
+        _ => return Ok(text.to_owned()),
+    };
+    let found = people::resolve(services, caller, |state| grantee_of_person(state, &name)).await;
+    let view = services.view();
+    let may_look_up =
+        caller.token(&view).is_ok_and(|token| people::may_look_up(&view.state, &caller.asking(&view, token), &name));
+    if may_look_up && !matches!(found, Err(Rejection::NotFound { .. })) { found } else { Ok(text.to_owned()) }
+}
+
+/// The person's entity, which covers all their logins, or else their user.
+fn grantee_of_person(state: &State, name: &str) -> Result<String, Rejection> {
+    let (person, entities) = (state.person_to_trust(name)?, &state.areas().entities);
+    if entities.named(true, name).is_some() {
+        return Err(Rejection::invalid(format!("{name} names both a person and a group: write the grantee as KIND/NAME")));
+    }
+    let entity = person.entity.and_then(|id| entities.entry(id)).map(|entry| format!("entity/{}", entry.name()));
+    let user = person.principals.iter().find(|login| !login.as_str().contains('/')).map(|login| format!("user/{login}"));
+    entity.or(user).ok_or_else(|| Rejection::not_found("entity", name))
+}
+
+/// Resolves the grantee of a proposal, and refuses the kinds that an older leader could not decode.
+pub(super) async fn prepare(
+    services: &ServiceContext,
+    caller: &Caller,
+    message: &v1::AdminRequest,
+) -> Result<v1::AdminRequest, Rejection> {
+    if !matches!(message.kind, None | Some(Kind::Grant(_) | Kind::Delegate(_) | Kind::Confirm(_))) {
+        services.check_feature(APPROVALS_LEVEL, "this kind of change request")?;
+    }
+    let mut message = message.clone();
+    // A delegation may name an entity that is yet to be created.
+    if let Some(
+        Kind::Grant(v1::GrantPoliciesRequest { grantee, .. }) | Kind::RemovePolicies(v1::ProposedRemoval { grantee, .. }),
+    ) = &mut message.kind
+    {
+        *grantee = resolve_grantee(services, caller, grantee).await?;
+    }
+    Ok(message)
+}
+
 /// `own` is the caller, whom an empty grantee means.
 pub(super) fn parse(message: &v1::AdminRequest, own: Option<&Grantee>) -> Result<AdminRequest, Rejection> {
     match &message.kind {
@@ -24,7 +76,22 @@ pub(super) fn parse(message: &v1::AdminRequest, own: Option<&Grantee>) -> Result
         Some(Kind::Grant(message)) => grant(message).map(AdminRequest::Grant),
         Some(Kind::Delegate(message)) => grant(message).map(AdminRequest::Delegate),
         Some(Kind::Confirm(user)) => Ok(AdminRequest::Confirm(IdentityName::parse(&user.name)?)),
-        None => Err(Rejection::invalid("admin needs one of grant, delegate and confirm")),
+        Some(Kind::PutPolicy(policy)) => Ok(AdminRequest::Edit(PolicyEdit {
+            name: PolicyName::parse(&policy.name)?,
+            rules: Some(policy_rules::parse(&policy.rules)?),
+            if_version: convert::expectation(policy.expect.as_ref())?.map(|expected| match expected {
+                Expectation::Absent => 0,
+                Expectation::Version(version) => version,
+            }),
+        })),
+        Some(Kind::DeletePolicy(policy)) => {
+            Ok(AdminRequest::Edit(PolicyEdit { name: PolicyName::parse(&policy.name)?, rules: None, if_version: None }))
+        }
+        Some(Kind::RemovePolicies(removal)) => Ok(AdminRequest::Remove(PolicyRemoval {
+            from: Grantee::parse(&removal.grantee)?,
+            policies: removal.policies.iter().map(|name| PolicyName::parse(name)).collect::<Result<_, _>>()?,
+        })),
+        None => Err(Rejection::invalid("admin needs one kind of request, such as grant or put_policy")),
     }
 }
 
@@ -38,15 +105,25 @@ pub(super) fn message(request: &AdminRequest) -> v1::AdminRequest {
         AdminRequest::Grant(grant) => Kind::Grant(of_grant(grant)),
         AdminRequest::Delegate(grant) => Kind::Delegate(of_grant(grant)),
         AdminRequest::Confirm(user) => Kind::Confirm(v1::ConfirmUserRequest { name: user.to_string() }),
+        AdminRequest::Edit(PolicyEdit { name, rules: Some(rules), if_version }) => Kind::PutPolicy(v1::ProposedPolicy {
+            name: name.to_string(),
+            rules: rules.iter().map(policy_rules::show_rule).collect(),
+            expect: if_version.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
+        }),
+        AdminRequest::Edit(edit) => Kind::DeletePolicy(v1::DeletePolicyRequest { name: edit.name.to_string() }),
+        AdminRequest::Remove(removal) => Kind::RemovePolicies(v1::ProposedRemoval {
+            grantee: removal.from.to_string(),
+            policies: removal.policies.iter().map(ToString::to_string).collect(),
+        }),
     };
     v1::AdminRequest { kind: Some(kind) }
 }
 
 /// What to append to a summary. The entity of a single sign-on user has a generated name, which tells an approver nothing.
 pub(super) fn logins_of_entity(state: &State, request: &AdminRequest) -> String {
-    let Some(Grantee::Entity(name)) = request.grant().map(|grant| &grant.to) else { return String::new() };
+    let Some(Grantee::Entity(name)) = request.target() else { return String::new() };
     let entities = &state.areas().entities;
-    let aliases = entities.named(false, name).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
+    let aliases = entities.named(false, &name).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
     let logins: Vec<String> = aliases.flat_map(|(_, alias)| &alias.principals).map(|login| state.label(login)).collect();
     if logins.is_empty() { String::new() } else { format!("; that entity is {}", logins.join(", ")) }
 }

@@ -3,6 +3,7 @@
 use super::{DELEGATION_TTL_MS, Grantee};
 use crate::ids::{IdentityName, PolicyName};
 use crate::limits;
+use crate::policy::Rule;
 use proto_time::duration;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +18,26 @@ pub struct PolicyGrant {
     pub ttl_ms: u64,
 }
 
+/// A policy to write or delete.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PolicyEdit {
+    /// The policy.
+    pub name: PolicyName,
+    /// All its new rules. `None` deletes it.
+    pub rules: Option<Vec<Rule>>,
+    /// The version on which the requester based the edit. 0: the policy must not exist.
+    pub if_version: Option<u64>,
+}
+
+/// Policies to remove from a grantee.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PolicyRemoval {
+    /// Who loses them.
+    pub from: Grantee,
+    /// The policies.
+    pub policies: Vec<PolicyName>,
+}
+
 /// What a caller asks for. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AdminRequest {
@@ -27,6 +48,10 @@ pub enum AdminRequest {
     Delegate(PolicyGrant),
     /// Confirm that this user is independent of those who invited or reset them.
     Confirm(IdentityName),
+    /// Write or delete a policy, even one that the requester holds.
+    Edit(PolicyEdit),
+    /// Remove the policies, even those that deny the requester something.
+    Remove(PolicyRemoval),
 }
 
 /// A request, with the state in which it was reviewed.
@@ -44,15 +69,36 @@ impl AdminRequest {
     pub fn grant(&self) -> Option<&PolicyGrant> {
         match self {
             AdminRequest::Grant(grant) | AdminRequest::Delegate(grant) => Some(grant),
-            AdminRequest::Confirm(_) => None,
+            _ => None,
         }
     }
 
-    /// Whom it concerns.
-    pub(crate) fn target(&self) -> Grantee {
+    /// The policies that it concerns.
+    #[must_use]
+    pub fn policies(&self) -> &[PolicyName] {
         match self {
-            AdminRequest::Grant(grant) | AdminRequest::Delegate(grant) => grant.to.clone(),
-            AdminRequest::Confirm(user) => Grantee::User(user.clone()),
+            AdminRequest::Edit(edit) => std::slice::from_ref(&edit.name),
+            AdminRequest::Remove(removal) => removal.policies.as_slice(),
+            _ => self.grant().map(|grant| grant.policies.as_slice()).unwrap_or_default(),
+        }
+    }
+
+    /// The path on which permissions for it are checked.
+    pub(crate) fn subject(&self) -> String {
+        match self {
+            AdminRequest::Edit(edit) => edit.name.to_string(),
+            _ => self.target().as_ref().map(Grantee::subject).unwrap_or_default(),
+        }
+    }
+
+    /// Whom it concerns. `None` for an edit, which concerns every holder of the policy.
+    #[must_use]
+    pub fn target(&self) -> Option<Grantee> {
+        match self {
+            AdminRequest::Grant(grant) | AdminRequest::Delegate(grant) => Some(grant.to.clone()),
+            AdminRequest::Confirm(user) => Some(Grantee::User(user.clone())),
+            AdminRequest::Edit(_) => None,
+            AdminRequest::Remove(removal) => Some(removal.from.clone()),
         }
     }
 }
@@ -71,30 +117,38 @@ impl AdminChange {
             AdminRequest::Grant(_) => "grant",
             AdminRequest::Delegate(_) => "delegate",
             AdminRequest::Confirm(_) => "confirm",
+            AdminRequest::Edit(PolicyEdit { rules: Some(_), .. }) => "put-policy",
+            AdminRequest::Edit(_) => "delete-policy",
+            AdminRequest::Remove(_) => "remove-policies",
         }
     }
 
     /// What an approver agrees to.
     #[must_use]
     pub fn summary(&self) -> String {
-        let names = |grant: &PolicyGrant| grant.policies.iter().map(PolicyName::as_str).collect::<Vec<_>>().join(", ");
+        let names = self.request.policies().iter().map(PolicyName::as_str).collect::<Vec<_>>().join(", ");
         match &self.request {
-            AdminRequest::Grant(grant) if grant.ttl_ms == 0 => format!("grant {} to {}", names(grant), grant.to),
-            AdminRequest::Grant(grant) => format!("grant {} to {} for {}", names(grant), grant.to, duration::exact(grant.ttl_ms)),
+            AdminRequest::Grant(grant) if grant.ttl_ms == 0 => format!("grant {names} to {}", grant.to),
+            AdminRequest::Grant(grant) => format!("grant {names} to {} for {}", grant.to, duration::exact(grant.ttl_ms)),
             AdminRequest::Delegate(grant) => format!(
-                "set up {} with {}, including its credentials or members, within {}",
+                "set up {} with {names}, including its credentials or members, within {}",
                 grant.to,
-                names(grant),
                 duration::exact(DELEGATION_TTL_MS)
             ),
             AdminRequest::Confirm(user) => format!("confirm that the login {user} belongs to an independent person"),
+            AdminRequest::Edit(PolicyEdit { rules: Some(_), .. }) => format!("write the policy {names}"),
+            AdminRequest::Edit(_) => format!("delete the policy {names}"),
+            AdminRequest::Remove(removal) => format!("remove {names} from {}", removal.from),
         }
     }
 
     /// About how many bytes it takes in the log.
     #[must_use]
     pub fn size_hint(&self) -> usize {
-        let policies = self.request.grant().map_or(0, |grant| grant.policies.len());
-        limits::ENTITY_NAME_BYTES_MAX + policies * (limits::NAME_BYTES_MAX + 2)
+        let rules: usize = match &self.request {
+            AdminRequest::Edit(edit) => edit.rules.iter().flatten().map(Rule::size_hint).sum(),
+            _ => 0,
+        };
+        limits::ENTITY_NAME_BYTES_MAX + self.request.policies().len() * (limits::NAME_BYTES_MAX + 2) + rules
     }
 }

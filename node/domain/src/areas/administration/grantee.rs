@@ -35,7 +35,8 @@ impl Grantee {
             Some(("issuer", name)) => Ok(Grantee::Issuer(IdentityName::parse(name)?)),
             Some(("cert-role", name)) => Ok(Grantee::CertRole(IdentityName::parse(name)?)),
             _ => Err(Rejection::invalid(
-                "name who gets the policies as user/NAME, machine/NAME, entity/NAME, group/NAME, issuer/NAME or cert-role/NAME",
+                "name who gets the policies as user/NAME, machine/NAME, entity/NAME, group/NAME, issuer/NAME or cert-role/NAME, \
+                 or by the email address of a person who has logged in",
             )),
         }
     }

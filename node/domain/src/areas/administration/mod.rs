@@ -8,7 +8,7 @@ mod command;
 mod grantee;
 mod state;
 
-pub use change::{AdminChange, AdminRequest, PolicyGrant};
+pub use change::{AdminChange, AdminRequest, PolicyEdit, PolicyGrant, PolicyRemoval};
 pub use command::{AdministrationCommand, AdministrationEvent, AdministrationUpkeep};
 pub use grantee::Grantee;
 pub use state::{Administration, AdministrationRow, GrantRecord, Term};

@@ -7,7 +7,7 @@ use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::areas::administration::{
     AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow,
-    AdministrationUpkeep, GrantRecord, Grantee, PolicyGrant, Term,
+    AdministrationUpkeep, GrantRecord, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Term,
 };
 use node_domain::areas::changes::Change;
 use node_domain::areas::entities::EntityId;
@@ -96,7 +96,15 @@ fn events_rows_and_requests_keep_their_bytes() {
         AdministrationEvent::Confirmed { user: principal("ben"), deleted: vec![principal("cleo")] },
     ];
     let events = events.map(|event| codec::encode(Kind::Event, &Event::Area(AreaEvent::Administration(event))));
-    let requests = [AdminRequest::Grant(grant()), AdminRequest::Delegate(grant()), AdminRequest::Confirm(guest())];
+    let edit = |rules| AdminRequest::Edit(PolicyEdit { name: grant().policies[0].clone(), rules, if_version: Some(2) });
+    let requests = [
+        AdminRequest::Grant(grant()),
+        AdminRequest::Delegate(grant()),
+        AdminRequest::Confirm(guest()),
+        edit(Some(Vec::new())),
+        edit(None),
+        AdminRequest::Remove(PolicyRemoval { from: grant().to, policies: grant().policies }),
+    ];
     let changes = requests.map(|request| Change::Admin(AdminChange::from(request)));
     let mut lines: Vec<_> = events.iter().enumerate().map(|(index, bytes)| (format!("Event/{index}"), hex(bytes))).collect();
     lines.extend(rows.iter().enumerate().map(|(index, row)| (format!("Row/{index}"), hex(&codec::encode(Kind::Row, row)))));

@@ -20,12 +20,13 @@ pub(super) async fn parse(
     }
     let (change, prepared) = match (&message.rule, &message.admin) {
         (_, Some(_)) if !message.environment.is_empty() => {
-            return Err(Rejection::invalid("a grant or confirmation applies to all environments: omit the environment"));
+            return Err(Rejection::invalid("an administrative request applies to all environments: omit the environment"));
         }
         (_, Some(admin)) => {
+            let admin = admin_requests::prepare(services, caller, admin).await?;
             let view = services.view();
             let own = caller.token(&view).ok().and_then(|token| view.state.own_grantee(token));
-            (Change::Admin(admin_requests::parse(admin, own.as_ref())?.into()), Vec::new())
+            (Change::Admin(admin_requests::parse(&admin, own.as_ref())?.into()), Vec::new())
         }
         (Some(proposed), None) => (rule_change(&message.environment, proposed)?, Vec::new()),
         (None, None) => items::parse(services, caller, message).await?,

@@ -1,10 +1,12 @@
 //! Who may grant a policy that they do not hold, and who may not grant one that they do.
 
 use crate::areas::administration::{Grantee, Term};
+use crate::areas::pipelines::Pipeline;
 use crate::decide::Desk;
 use crate::ids::PolicyName;
-use crate::operation::MAINTENANCE_LEVEL;
-use crate::policy::{Capabilities, PolicyView, ROOT};
+use crate::limits;
+use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL};
+use crate::policy::{Capabilities, PolicyView, ROOT, Rule};
 use crate::state::State;
 use crate::token::Token;
 
@@ -79,8 +81,50 @@ impl Desk<'_> {
         let Some(to) = to.map(ToString::to_string) else {
             return ". To give it to a login or group with an approval, use `holdfast policy grant --propose`".to_owned();
         };
-        let is_plain = to.chars().all(|character| character.is_ascii_alphanumeric() || "/._-@".contains(character));
-        let to = if is_plain { to } else { format!("'{}'", to.replace('\'', r"'\''")) };
-        format!(". Ask for approval with `holdfast policy grant {} --to {to} {flags}`", names.join(" "))
+        format!(". Ask for approval with `holdfast policy grant {} --to {} {flags}`", names.join(" "), shell_word(&to))
     }
+
+    /// What to append to a refusal to write a policy or, without `rules`, to delete it.
+    pub(in crate::decide) fn how_to_propose_edit(&self, name: &PolicyName, rules: Option<&[Rule]>) -> String {
+        if self.state.members().level() < APPROVALS_LEVEL || Pipeline::name_of_policy(name).is_some() {
+            return String::new();
+        }
+        let Some(rules) = rules else { return format!(". Ask for approval with `holdfast policy delete {name} --propose`") };
+        match self.state.policy(name).and_then(PolicyView::native).and_then(|old| update_flags(&old.rules, rules)) {
+            Some(flags) => format!(". Ask for approval with `holdfast policy update {name} {flags} --propose`"),
+            None => format!(". To ask for approval, add --propose, as in `holdfast policy put {name} FILE --propose`"),
+        }
+    }
+
+    /// What to append to a refusal to replace the policies of a grantee. Empty unless that removes a deny rule.
+    pub(in crate::decide) fn how_to_propose_removal(
+        &self,
+        from: &Grantee,
+        before: &[PolicyName],
+        after: &[PolicyName],
+    ) -> String {
+        let removed = before.iter().filter(|policy| !after.contains(policy) && self.state.has_denials(policy));
+        let flags: Vec<String> = removed.map(|policy| format!("--remove-policy {policy}")).collect();
+        if self.state.members().level() < APPROVALS_LEVEL || flags.is_empty() {
+            return String::new();
+        }
+        let (kind, name) = from.parts();
+        format!(". Ask to remove the deny rules with `holdfast {kind} update {} {} --propose`", shell_word(name), flags.join(" "))
+    }
+}
+
+/// The flags of `holdfast policy update` that turn `old` into `new`, if they need no conditions and fit into a refusal.
+fn update_flags(old: &[Rule], new: &[Rule]) -> Option<String> {
+    let removed = old.iter().filter(|rule| !new.contains(rule)).map(|rule| ("remove", rule));
+    let added = new.iter().filter(|rule| !old.contains(rule)).map(|rule| ("add", rule));
+    let flags = removed.chain(added).map(|(action, rule)| {
+        rule.conditions.is_empty().then(|| format!("--{action}-{} {}", rule.effect(), shell_word(&rule.as_argument())))
+    });
+    let flags = flags.collect::<Option<Vec<String>>>()?.join(" ");
+    (1..limits::REFUSAL_TEXT_BYTES_MAX / 2).contains(&flags.len()).then_some(flags)
+}
+
+fn shell_word(text: &str) -> String {
+    let is_plain = text.chars().all(|character| character.is_ascii_alphanumeric() || "/._-@".contains(character));
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }

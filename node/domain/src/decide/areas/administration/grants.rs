@@ -151,6 +151,6 @@ fn granted(state: &State, grant: &PolicyGrant, records: Vec<GrantRecord>) -> Res
     Ok(recorded(AdministrationEvent::Granted { subject: grant.to.subject(), records }))
 }
 
-fn ended(record: &GrantRecord) -> Event {
+pub(super) fn ended(record: &GrantRecord) -> Event {
     recorded(AdministrationEvent::Ended { subject: record.to.subject(), record: Box::new(record.clone()) })
 }

@@ -2,6 +2,8 @@
 
 mod authority;
 mod confirmation;
+mod consequences;
+mod edits;
 mod grants;
 mod holder;
 pub(super) mod requests;

@@ -1,7 +1,7 @@
 //! Administration as a kind of change request: who proposes and approves it, and what applying it does.
 
 use super::holder::Holder;
-use super::{confirmation, grants};
+use super::{confirmation, edits, grants};
 use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
 use crate::areas::changes::ChangeRequest;
 use crate::decide::two_people::next_login;
@@ -19,7 +19,8 @@ pub(in crate::decide) fn reviewed(desk: &Desk<'_>, change: &AdminChange) -> Resu
     let request = match &change.request {
         AdminRequest::Grant(grant) => AdminRequest::Grant(grants::normalized(desk.state, grant)?),
         AdminRequest::Delegate(grant) => AdminRequest::Delegate(grants::normalized(desk.state, grant)?),
-        AdminRequest::Confirm(user) => AdminRequest::Confirm(user.clone()),
+        AdminRequest::Remove(removal) => AdminRequest::Remove(edits::normalized(desk.state, removal)?),
+        other => other.clone(),
     };
     let change = AdminChange { reviewed: versions(desk.state, &request), request };
     permit_request(desk, &change)?;
@@ -32,9 +33,11 @@ pub(in crate::decide) fn reviewed(desk: &Desk<'_>, change: &AdminChange) -> Resu
     Ok(change)
 }
 
-/// Administrators of the grantee propose and apply. So does everyone for their own login.
+/// Administrators of the grantee, or of the edited policy, propose and apply. So does everyone for their own login.
 pub(in crate::decide) fn permit_request(desk: &Desk<'_>, change: &AdminChange) -> Result<(), Rejection> {
-    let target = change.request.target();
+    let Some(target) = change.request.target() else {
+        return desk.permit_system(Capability::Policies, &change.request.subject()).map(drop);
+    };
     let is_own = match &target {
         Grantee::User(name) => user_principal(name) == desk.token.principal,
         other => desk.state.entity_of(desk.token).is_some_and(|(entry, _)| Grantee::of_entry(entry) == *other),
@@ -66,9 +69,13 @@ pub(in crate::decide) fn check_fresh(state: &State, change: &AdminChange) -> Res
     if versions(state, &change.request) == change.reviewed {
         return Ok(());
     }
-    let what = if change.request.grant().is_some() { " or a requested policy" } else { "" };
+    let path = match change.request.target() {
+        None => format!("policy {}", change.request.subject()),
+        Some(target) if change.request.policies().is_empty() => target.to_string(),
+        Some(target) => format!("{target} or a requested policy"),
+    };
     Err(Rejection::Conflict {
-        path: format!("{}{what}", change.request.target()),
+        path,
         found: "a newer version".into(),
         expected: "the one that was proposed: propose it again".into(),
     })
@@ -83,13 +90,15 @@ pub(in crate::decide) fn effects(
         AdminRequest::Grant(grant) => grants::approved(desk, grant, requester),
         AdminRequest::Delegate(grant) => grants::delegate(desk, grant, requester),
         AdminRequest::Confirm(user) => confirmation::confirm(desk, user),
+        AdminRequest::Edit(edit) => edits::edit(desk, edit),
+        AdminRequest::Remove(removal) => edits::remove(desk.state, removal),
     }
 }
 
 fn approver_needs(change: &AdminChange) -> Vec<(Capability, String)> {
-    let subject = change.request.target().subject();
+    let subject = change.request.subject();
     let mut needs = vec![(Capability::Approve, subject.clone()), (Capability::Identities, subject)];
-    let policies = change.request.grant().into_iter().flat_map(|grant| &grant.policies);
+    let policies = change.request.policies().iter();
     needs.extend(policies.map(|policy| (Capability::Policies, policy.to_string())));
     needs
 }
@@ -134,8 +143,8 @@ fn has_token(state: &State, who: &PrincipalName, now: Stamp, test: impl Fn(&Toke
 }
 
 fn versions(state: &State, request: &AdminRequest) -> [u8; 32] {
-    let of_target = Holder::find(state, &request.target()).map_or([0; 2], Holder::version);
-    let policies = request.grant().into_iter().flat_map(|grant| &grant.policies);
+    let of_target = request.target().and_then(|target| Holder::find(state, &target)).map_or([0; 2], Holder::version);
+    let policies = request.policies().iter();
     // A policy that is deleted and written again repeats its version, but not its time.
     let of_policies = policies.map(|name| state.policy(name).map_or(0, |policy| policy.updated().0));
     let bytes: Vec<u8> = of_target.into_iter().chain(of_policies).flat_map(u64::to_be_bytes).collect();

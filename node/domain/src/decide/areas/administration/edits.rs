@@ -1,0 +1,63 @@
+//! Approved edits and removals of policies. They record the same events as direct ones.
+
+use super::grants::ended;
+use super::holder::Holder;
+use crate::areas::administration::{Grantee, PolicyEdit, PolicyRemoval};
+use crate::decide::areas::pipelines;
+use crate::decide::policies::check_not_root;
+use crate::decide::{Desk, new_names};
+use crate::event::Event;
+use crate::limits;
+use crate::operation::APPROVALS_LEVEL;
+use crate::policy::{PolicyView, ROOT};
+use crate::rejection::Rejection;
+use crate::state::State;
+
+pub(super) fn edit(desk: &Desk<'_>, edit: &PolicyEdit) -> Result<Vec<Event>, Rejection> {
+    desk.state.check_feature(APPROVALS_LEVEL, "a request to edit a policy")?;
+    let PolicyEdit { name, rules, if_version } = edit.clone();
+    check_not_root(&name)?;
+    let version = desk.state.policy(&name).map_or(0, PolicyView::version);
+    if let Some(expected) = if_version.filter(|expected| *expected != version) {
+        return Err(Rejection::conflict(&format!("policy {name}"), version, expected));
+    }
+    let (events, _) = match rules {
+        Some(rules) => desk.write_policy(name, rules)?,
+        None => desk.remove_policy(name)?,
+    };
+    // Otherwise a proposal would pass, and be refused only after its approval.
+    pipelines::check_effects(desk, &events)?;
+    new_names::check(desk.state, &events)?;
+    Ok(events)
+}
+
+/// The removal without repeated policies, and with the stored spelling of an entity or group.
+pub(super) fn normalized(state: &State, removal: &PolicyRemoval) -> Result<PolicyRemoval, Rejection> {
+    if !(1..=limits::TOKEN_POLICIES_MAX).contains(&removal.policies.len()) {
+        return Err(Rejection::invalid(format!("name 1 to {} policies to remove", limits::TOKEN_POLICIES_MAX)));
+    }
+    if removal.policies.iter().any(|policy| policy.as_str() == ROOT) {
+        return Err(Rejection::invalid("a change request cannot remove the policy root: omit --propose"));
+    }
+    let mut removal = removal.clone();
+    removal.policies.sort();
+    removal.policies.dedup();
+    if let Some(Holder::Entry(entry)) = Holder::find(state, &removal.from) {
+        removal.from = Grantee::of_entry(entry);
+    }
+    Ok(removal)
+}
+
+pub(super) fn remove(state: &State, PolicyRemoval { from, policies }: &PolicyRemoval) -> Result<Vec<Event>, Rejection> {
+    state.check_feature(APPROVALS_LEVEL, "a request to remove a policy")?;
+    let (kind, name) = from.parts();
+    let holder = Holder::find(state, from).ok_or_else(|| Rejection::not_found(kind, name))?;
+    if let Some(missing) = policies.iter().find(|policy| !holder.policies().contains(policy)) {
+        return Err(Rejection::invalid(format!("{from} does not have the policy {missing}: see `holdfast {kind} get`")));
+    }
+    let time_limits = state.areas.administration.temporary().filter(|record| {
+        record.entry == holder.entry_id() && (record.entry.is_some() || record.to == *from) && policies.contains(&record.policy)
+    });
+    let kept = holder.policies().iter().filter(|policy| !policies.contains(policy)).cloned().collect();
+    Ok(time_limits.map(ended).chain(holder.with_policies(state, kept)).collect())
+}
