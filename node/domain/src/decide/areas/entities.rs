@@ -125,8 +125,17 @@ fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Chang
         desk.check_grants_to(grantees.first().filter(|_| grantees.len() == 1), &Vec::from_iter(given), &[], flags)?;
     }
     desk.check_entities_keep_caller_disabled(&after)?;
-    desk.check_taking(&lost(desk.state, &after, changes))?;
+    desk.check_taking(&lost(desk.state, &after, changes)).map_err(|denial| denial.because(&advice(desk, &after, changes)))?;
     done(operation, subject, changes.clone())
+}
+
+/// How to propose the removal of the deny rules that these changes take from an entity or group.
+fn advice(desk: &Desk<'_>, after: &Entities, changes: &[Change]) -> String {
+    let mut texts = changes.iter().filter_map(|change| desk.state.areas.entities.entry(change.id())).map(|old| {
+        let kept = after.entry(old.id).map(|new| new.policies()).unwrap_or_default();
+        desk.how_to_propose_removal(&Grantee::of_entry(old), old.policies(), kept)
+    });
+    texts.find(|text| !text.is_empty()).unwrap_or_default()
 }
 
 /// An entity or a group can be disabled, or denied something. So whoever brings somebody under one needs the right over him, too: over each new

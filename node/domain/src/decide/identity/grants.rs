@@ -106,7 +106,9 @@ impl Desk<'_> {
     /// As `check_giving`, for a login that exists. The caller need not hold what it keeps, unless a restriction on that is lifted.
     pub(super) fn check_regranting(&self, before: &Grants, after: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
         if self.lifts_restriction(before, after) {
-            return self.check_giving(after, who);
+            let advice =
+                Grantee::of_principal(who).map(|from| self.how_to_propose_removal(&from, &before.policies, &after.policies));
+            return self.check_giving(after, who).map_err(|denial| denial.because(&advice.unwrap_or_default()));
         }
         let inherited = self.state.areas.entities.given_by_logins_of(who);
         let all: Vec<_> = after.policies.iter().chain(&inherited).cloned().collect();
