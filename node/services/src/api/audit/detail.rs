@@ -4,6 +4,8 @@
 
 use crate::api::policy_rules::show_rule;
 use node_domain::areas::AreaEvent;
+use node_domain::areas::administration::{AdminChange, AdminRequest, PolicyEdit};
+use node_domain::areas::changes::{Change, ChangesEvent};
 use node_domain::areas::pki::PkiEvent;
 use node_domain::operation::Operation;
 use node_domain::policy::Rule;
@@ -44,11 +46,32 @@ pub(super) fn of(leaf: &Leaf<'_>) -> String {
         }
         _ => without_variant_names(serde_json::to_value(&event).unwrap_or_default()),
     };
+    if let Event::Area(AreaEvent::Changes(ChangesEvent::Proposed { proposal, .. })) = &event
+        && let Change::Admin(change) = &proposal.change
+    {
+        detail["proposal"]["change"] = admin_change(change);
+    }
     if let Some(fields) = detail.as_object_mut() {
         fields.retain(|name, value| name != "environment" && value.as_str() != Some(leaf.subject));
     }
     let text = cleaned("", detail).filter(Value::is_object).map(|detail| detail.to_string()).unwrap_or_default();
     if text.len() > BYTES_MAX { json!({ "omitted_bytes": text.len() }).to_string() } else { text }
+}
+
+/// What an administrative request asks for. Its stored form is in a field `request`, which is omitted.
+fn admin_change(change: &AdminChange) -> Value {
+    let request = &change.request;
+    let mut shown = json!({
+        "kind": change.kind(),
+        "summary": change.summary(),
+        "grantee": request.target().map(|target| target.to_string()),
+        "policies": request.policies().iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "ttl_ms": request.grant().map(|grant| grant.ttl_ms),
+    });
+    if let AdminRequest::Edit(PolicyEdit { rules: Some(rules), .. }) = request {
+        shown["rules"] = rules.iter().map(rule).collect();
+    }
+    shown
 }
 
 fn rule(rule: &Rule) -> Value {
