@@ -84,6 +84,43 @@ class Administration(Case):
         self.fails(DENIED, "--propose", "by ada machine create $APP --policy $APP")
         self.fails(2, "root cannot be granted", "by ada policy grant root --to user/$APP-ada --propose")
 
+    def test_two_administrators_edit_a_policy_that_both_hold(self):
+        self.administrators()
+        edit = self.advice('by ada policy update access --add-allow "development:$APP/*:read"')
+        stale = self.propose("ada", edit)
+        shown = self.sh(f"by abe change get {stale}")
+        for text in ("permanently", f"Allows development:{self.app}/*:read"):
+            self.assertIn(text, shown)
+        self.assertNotIn("lock out", shown)
+        self.fails(DENIED, "", f"by ada change approve {stale}")
+        self.fails(6, "0 of 1", f"by ada change apply {stale}")
+        self.approved(edit)
+        self.sh("by ada get $APP/key")
+        self.fails(6, "propose it again", f"by abe change approve {stale}")
+        self.assertIn("lock out", self.sh("by ada policy delete access --propose"))
+        self.fails(2, "root cannot be changed", "by ada policy put root --allow '*:*:read' --propose")
+        self.fails(6, "v99", "by ada policy put access --allow '*:*:read' --if-version 99 --propose")
+        self.fails(2, "--dry-run", f"by ada {edit} --propose --dry-run")
+
+    def test_two_administrators_remove_a_deny_policy_that_applies_to_them(self):
+        self.administrators()
+        self.sh("""holdfast policy put $APP --deny '*:*:tokens'; holdfast entity put $APP; holdfast entity link $APP $APP-ada
+            holdfast group put $APP --member $APP --policy $APP; holdfast policy grant $APP --to $APP-abe""")
+        self.log_in("abe")
+        self.approved(self.advice("by ada user update $APP-abe --remove-policy $APP"))
+        self.log_in("abe")
+        self.approved(self.advice("by ada group update $APP --remove-policy $APP"))
+        self.sh("by ada token list; by abe token list")
+        self.assertIn(f"group/{self.app}", self.sh("holdfast audit query --operation change.propose --detail -o json"))
+        self.fails(2, "no other change", "by ada group update $APP --add-policy $APP --meta a=b --propose")
+
+    def test_a_request_for_a_policy_does_not_reveal_its_rules(self):
+        self.sh("holdfast user create $APP-dev --policy $APP --password-file password")
+        self.log_in("dev")
+        shown = self.sh("by dev policy grant access --propose")
+        self.assertIn("permanently", shown)
+        self.assertNotIn("Allows", shown)
+
     def test_a_temporary_grant_cannot_be_passed_on_and_expires(self):
         self.administrators()
         self.approved("policy grant $APP --duration 1h")

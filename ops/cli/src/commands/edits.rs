@@ -69,8 +69,9 @@ fn find(tree: &mut Command, path: impl Iterator<Item = &'static str>) -> &mut Co
 fn as_edit(command: Command) -> Command {
     let has = |id: &str| command.get_arguments().any(|argument| argument.get_id() == id);
     let flag = Arg::new(DRY_RUN).long("dry-run").action(ArgAction::SetTrue).help("Only show what would change");
-    // A store's own schedule is not an object of ours.
-    let flag = (!has(DRY_RUN)).then(|| flag.conflicts_with_all(has("by_store").then_some("by_store")));
+    // A store's own schedule is not an object of ours, and a proposal has no dry run.
+    let conflicts = ["by_store", "propose"].into_iter().filter(|id| has(id));
+    let flag = (!has(DRY_RUN)).then(|| flag.conflicts_with_all(conflicts));
     command.args(flag).group(ArgGroup::new(MARK).arg(DRY_RUN))
 }
 
@@ -78,7 +79,7 @@ fn as_edit(command: Command) -> Command {
 pub(crate) fn mode(command: &Command, matches: &ArgMatches) -> Option<Mode> {
     match command.get_groups().any(|group| group.get_id() == MARK) {
         true if matches.get_flag(DRY_RUN) => Some(Mode::DryRun),
-        true => Some(Mode::Apply),
+        true => (!update::is_proposal(matches)).then_some(Mode::Apply),
         // It has a preview and a report of its own.
         false => (command.get_name() == "offboard").then_some(Mode::RisksOnly),
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod defaults;
 mod grant;
+pub(super) mod propose;
 mod review;
 pub(super) mod rule;
 mod simulate;
@@ -9,11 +10,12 @@ mod test;
 mod upgrade;
 
 use clap::Subcommand;
-use proto_client::v1;
+use proto_client::v1::{self, admin_request::Kind};
 use serde_json::{Value, json};
 
 use self::rule::{Document, Rule, When};
 use crate::{
+    commands::change::Proposal,
     documents::typed,
     exit::{Doing, Failure},
     input,
@@ -23,18 +25,17 @@ use crate::{
 
 const PUT_EXAMPLES: &str = "\
 Examples:
-  holdfast policy put developer --allow 'development:*:read,create,update,list'
   holdfast policy put auditor --allow '*:*:audit,metadata' --deny 'production:db/*:read'
   holdfast policy put on-call --allow 'production:db/*:read' --when mfa,address=10.0.0.0/8,hours=mon-fri/08:00-18:00,token-age=1h
   holdfast policy put deploy deploy.yaml
   holdfast policy get deploy -o yaml | holdfast policy put deploy-2 -
 
 A document has `rules`, each with environment, path, capabilities and, for a deny rule, deny: true. An optional `when` holds
-conditions: mfa: true, addresses: [10.0.0.0/8], hours: mon-fri/08:00-18:00 (UTC), token_age: 1h. All of them must be met.
+conditions: mfa: true, addresses: [10.0.0.0/8], hours: mon-fri/08:00-18:00 (UTC), token_age: 1h.
 Paths: db/password, db/+/password (one segment), db/* (everything below), *.
 Capabilities: read, create, update, list, metadata, delete, destroy, promote, approve, scan; tokens, policies, environments, audit, cluster,
 keys, identities, alerts, governance.
-Anything that no rule allows is denied, and a deny rule overrides every allow rule. `holdfast policy explain` shows which one decides.";
+Anything that no rule allows is denied.";
 
 /// Policies.
 #[derive(Subcommand)]
@@ -59,6 +60,8 @@ pub(crate) enum Command {
         /// Write only if the policy is at this version; 0 means that it must not exist.
         #[arg(long, value_name = "VERSION")]
         if_version: Option<u64>,
+        #[command(flatten)]
+        proposal: Proposal,
     },
     /// Show a policy.
     #[command(after_help = "Examples:\n  holdfast policy get deploy\n  holdfast policy get deploy -o yaml")]
@@ -79,7 +82,7 @@ pub(crate) enum Command {
     /// Test whether a request would be allowed; exits 0 if allowed and 4 if denied.
     #[command(after_help = test::TEST_EXAMPLES)]
     Test(test::Question),
-    /// Show every rule that matches a request, whether it applies and why, and which one decides.
+    /// Show which rules match a request, and which one decides.
     #[command(after_help = test::EXPLAIN_EXAMPLES)]
     Explain(test::Question),
     /// Replay past requests against a proposed policy, and show what would change.
@@ -88,7 +91,7 @@ pub(crate) enum Command {
     /// List the permissions that were not used, and propose smaller policies (access review).
     Review(review::Review),
     /// List what changes when stored Vault policies are evaluated as Vault does.
-    #[command(after_help = "Examples:\n  holdfast policy check-upgrade\n  holdfast policy check-upgrade -o json")]
+    #[command(after_help = "Examples:\n  holdfast policy check-upgrade")]
     CheckUpgrade,
     /// Evaluate stored Vault policies as Vault does from now on.
     #[command(after_help = "Examples:\n  holdfast policy confirm-upgrade app deploy\n  holdfast policy confirm-upgrade --all")]
@@ -105,20 +108,22 @@ pub(crate) enum Command {
     Delete {
         /// The name.
         name: String,
+        #[command(flatten)]
+        proposal: Proposal,
     },
 }
 
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Command::Put { name, file: Some(file), if_version, .. } => {
+            Command::Put { name, file: Some(file), if_version, proposal, .. } => {
                 let Document { rules, vault_text, .. } = document_of(&file)?;
-                put(session, v1::Policy { vault_text, ..proposed(name, rules)? }, if_version).await
+                put(session, v1::Policy { vault_text, ..proposed(name, rules)? }, if_version, &proposal).await
             }
-            Command::Put { name, file: None, allow, deny, when, if_version } => {
+            Command::Put { name, file: None, allow, deny, when, if_version, proposal } => {
                 let when = When::parse(&when)?;
                 let rules = allow.into_iter().chain(deny).map(|rule| rule.under(when.clone())).collect();
-                put(session, proposed(name, rules)?, if_version).await
+                put(session, proposed(name, rules)?, if_version, &proposal).await
             }
             Command::Get { name } => show(session, name).await,
             Command::CheckUpgrade => upgrade::check(session).await,
@@ -127,7 +132,10 @@ impl Command {
             Command::Init => defaults::run(session).await,
             Command::Grant(grant) => grant.run(session).await,
             Command::Expiring => grant::list(session).await,
-            Command::Delete { name } => delete(session, name).await,
+            Command::Delete { name, proposal } if proposal.propose => {
+                propose::submit(session, &proposal, Kind::DeletePolicy(v1::DeletePolicyRequest { name })).await
+            }
+            Command::Delete { name, .. } => delete(session, name).await,
             Command::Test(question) => question.test(session).await,
             Command::Explain(question) => question.explain(session).await,
             Command::Review(review) => review.run(session).await,
@@ -154,16 +162,20 @@ fn document_of(file: &str) -> Result<Document, Failure> {
     })
 }
 
-/// A rule of the command line as the REST API takes it.
-pub(crate) fn rule_as_json(text: &str, deny: bool, when: &[String]) -> Result<String, Failure> {
+/// Parses a rule of the command line.
+pub(crate) fn parse_rule(text: &str, deny: bool, when: &[String]) -> Result<v1::Rule, Failure> {
     let rule =
         Rule::parse_allow(text).map_err(|next| Failure::usage("cannot use the rule", format!("{text:?} is not one"), next))?;
-    let v1::Rule { environment, path, capabilities, conditions, .. } = rule.under(When::parse(when)?).message()?;
+    Ok(v1::Rule { deny, ..rule.under(When::parse(when)?).message()? })
+}
+
+/// A rule as the REST API takes it.
+pub(crate) fn rule_as_json(v1::Rule { environment, path, capabilities, deny, conditions }: v1::Rule) -> String {
     let mut rule = json!({ "environment": environment, "path": path, "capabilities": capabilities, "deny": deny });
     if let Some(v1::Conditions { addresses, hours, mfa, token_age_ms_max }) = conditions {
         rule["conditions"] = json!({ "addresses": addresses, "hours": hours, "mfa": mfa, "token_age_ms_max": token_age_ms_max });
     }
-    Ok(rule.to_string())
+    rule.to_string()
 }
 
 fn proposed(name: String, rules: Vec<Rule>) -> Result<v1::Policy, Failure> {
@@ -171,7 +183,10 @@ fn proposed(name: String, rules: Vec<Rule>) -> Result<v1::Policy, Failure> {
     Ok(v1::Policy { name, rules, ..Default::default() })
 }
 
-async fn put(session: &Session, policy: v1::Policy, if_version: Option<u64>) -> Result<(), Failure> {
+async fn put(session: &Session, policy: v1::Policy, if_version: Option<u64>, proposal: &Proposal) -> Result<(), Failure> {
+    if proposal.propose {
+        return propose::submit(session, proposal, propose::put(policy, if_version)?).await;
+    }
     let name = policy.name.clone();
     let client = session.client().await?;
     let answer =

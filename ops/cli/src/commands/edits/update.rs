@@ -3,13 +3,20 @@
 use std::{collections::BTreeMap, path::Path};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
-use proto_client::{Client, v1};
+use proto_client::{
+    Client,
+    v1::{self, admin_request},
+};
 use proto_text::at_home;
 use serde_json::json;
 
 use super::kinds::{Flag, Form, KINDS, Kind};
 use crate::{
-    commands::{policy, within},
+    commands::{
+        change::Proposal,
+        policy::{self, propose},
+        within,
+    },
     exit::{Doing, Failure},
     input,
     output::time,
@@ -34,6 +41,22 @@ pub(super) fn command(kind: &Kind, model: &Command) -> Command {
         .about("Change some fields, and keep all others")
         .after_help(format!("Examples:\n  holdfast {} update {}{lists}", kind.noun, kind.example))
         .args(keys.chain(flags).chain((kind.word != "policy").then_some(unset)).chain(kind.has_more_fields.then_some(set)))
+        .args(proposal_arguments(kind))
+}
+
+/// `--propose` and `--reason`, for policies and for what they are granted to.
+fn proposal_arguments(kind: &Kind) -> Vec<Arg> {
+    let is_common = ["policy", "user", "entity", "group"].contains(&kind.word);
+    if !is_common && !["machine", "issuer", "cert-role"].contains(&kind.word) {
+        return Vec::new();
+    }
+    let propose = Arg::new("propose").long("propose").action(ArgAction::SetTrue).help("Request approval instead");
+    let reason = Arg::new("reason").long("reason").value_name("TEXT").requires("propose").help("Why, for the approvers");
+    vec![propose.hide(!is_common), reason.hide(!is_common)]
+}
+
+pub(super) fn is_proposal(matches: &ArgMatches) -> bool {
+    matches!(matches.try_get_one::<bool>("propose"), Ok(Some(true)))
 }
 
 /// The actions of a form, each of which has an argument.
@@ -134,11 +157,46 @@ impl Update {
         if updates.is_empty() {
             return Err(self.refusal("no flag says what to change"));
         }
+        if is_proposal(&self.matches) {
+            let proposal = Proposal { propose: true, reason: self.values("reason").pop() };
+            let kind = self.proposed(&client, &updates).await?;
+            return propose::submit(session, &proposal, kind).await;
+        }
         let request = v1::UpdateObjectRequest { kind: self.kind.word.to_owned(), key, updates, options: None };
         let report = client.update_object(request).await.doing(|| format!("update {}", self.subject()))?;
         session
             .out
             .done(&json!({ "kind": report.kind, "name": self.values("name").concat() }), &format!("updated {}", self.subject()))
+    }
+
+    /// The change request that makes these updates.
+    async fn proposed(&self, client: &Client, updates: &[v1::FieldUpdate]) -> Result<admin_request::Kind, Failure> {
+        let name = self.values("name").concat();
+        if self.kind.word == "policy" {
+            let stored =
+                client.policies().get(v1::GetPolicyRequest { name }).await.doing(|| format!("read {}", self.subject()))?;
+            let removed = [self.rules("remove", "allow")?, self.rules("remove", "deny")?].concat();
+            return propose::update(stored, &removed, [self.rules("add", "allow")?, self.rules("add", "deny")?].concat());
+        }
+        let grantee = format!("{}/{name}", self.kind.word);
+        let (added, removed) = (self.values("add:policies"), self.values("remove:policies"));
+        match updates {
+            [_] if !added.is_empty() => {
+                Ok(admin_request::Kind::Grant(v1::GrantPoliciesRequest { grantee, policies: added, ttl_ms: 0 }))
+            }
+            [_] if !removed.is_empty() => {
+                Ok(admin_request::Kind::RemovePolicies(v1::ProposedRemoval { grantee, policies: removed }))
+            }
+            _ => Err(self.refusal("--propose takes either --add-policy or --remove-policy, and no other change")),
+        }
+    }
+
+    /// The rules of a flag such as `--add-allow`.
+    fn rules(&self, action: &str, effect: &str) -> Result<Vec<v1::Rule>, Failure> {
+        // Where a rule is replaced, the conditions are those of the new one.
+        let is_replaced = action == "remove" && ["add:allow", "add:deny"].iter().any(|id| !self.values(id).is_empty());
+        let when = if is_replaced { Vec::new() } else { self.values("set:when") };
+        self.values(&format!("{action}:{effect}")).iter().map(|rule| policy::parse_rule(rule, effect == "deny", &when)).collect()
     }
 
     async fn updates_of(
@@ -186,13 +244,7 @@ impl Update {
                 let pairs = values.iter().map(|pair| self.pair(pair).map(|(name, value)| set(&format!("{field}.{name}"), value)));
                 pairs.collect::<Result<_, _>>()?
             }
-            Form::Rules => {
-                // Where a rule is replaced, the conditions are those of the new one.
-                let is_replaced = action == "remove" && ["add:allow", "add:deny"].iter().any(|id| !self.values(id).is_empty());
-                let when = if is_replaced { Vec::new() } else { self.values("set:when") };
-                let rules = values.iter().map(|rule| policy::rule_as_json(rule, id == "deny", &when));
-                vec![update(field, action, rules.collect::<Result<_, _>>()?)]
-            }
+            Form::Rules => vec![update(field, action, self.rules(action, id)?.into_iter().map(policy::rule_as_json).collect())],
             Form::Conditions => Vec::new(),
         })
     }

@@ -21,7 +21,7 @@ pub(crate) struct Grant {
     /// The policies.
     #[arg(value_name = "POLICY", required = true, value_delimiter = ',')]
     policies: Vec<String>,
-    /// Who gets them (default with --propose: you). The kind is user, machine, entity, group, issuer or cert-role.
+    /// Who gets them (default with --propose: you): an email address, user, machine, entity, group, issuer or cert-role.
     #[arg(long, value_name = "KIND/NAME", required_unless_present = "propose")]
     to: Option<String>,
     /// Remove them after this time.
@@ -37,17 +37,21 @@ pub(crate) struct Grant {
 impl Grant {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let Grant { policies, to, duration, delegate, proposal } = self;
-        let (client, to) = (session.client().await?, to.unwrap_or_default());
+        let to = to.unwrap_or_default();
         let request = v1::GrantPoliciesRequest { grantee: to.clone(), policies: policies.clone(), ttl_ms: duration.unwrap_or(0) };
         if proposal.propose {
-            let admin =
-                Some(v1::AdminRequest { kind: Some(if delegate { Kind::Delegate(request) } else { Kind::Grant(request) }) });
-            return proposal.submit(session, &client, v1::ProposeChangeRequest { admin, ..Default::default() }).await;
+            let kind = if delegate { Kind::Delegate(request) } else { Kind::Grant(request) };
+            return super::propose::submit(session, &proposal, kind).await;
         }
+        let client = session.client().await?;
         let what = format!("{} to {to}", policies.join(", "));
         let index = client.administration().grant(request).await.doing(|| format!("grant {what}"))?.index;
         let limit = duration.map_or_else(String::new, |ms| format!(" for {}", proto_time::duration::exact(ms)));
-        let when = if to.starts_with("group/") || to.starts_with("entity/") { "" } else { "; it applies from the next login" };
+        let when = match to.split_once('/') {
+            Some(("group" | "entity", _)) => "",
+            Some(_) => "; it applies from the next login",
+            None => "; it applies from the next login at the latest",
+        };
         session.out.done(&json!({ "grantee": to, "policies": policies, "index": index }), &format!("granted {what}{limit}{when}"))
     }
 }
