@@ -6,6 +6,10 @@ from harness import Case, Cluster, until
 from http_support import request
 
 DENIED = 4
+CAPABILITIES = (
+    "read,create,update,list,metadata,delete,destroy,promote,approve,scan,audit,governance,"
+    "tokens,identities,policies,environments,cluster,keys,alerts"
+)
 
 
 class Administration(Case):
@@ -202,6 +206,25 @@ class Administration(Case):
             with self.subTest(approver):
                 change = self.propose("ada", "policy grant $APP")
                 self.fails(DENIED, "one person", f"by {approver} change approve {change}")
+
+    def test_invitees_approve_each_others_grants_after_their_inviter_has_left(self):
+        self.sh(f"""holdfast policy put $APP-all --allow '*:*:{CAPABILITIES}'
+            holdfast user create $APP-ada --policy $APP-all --password-file password""")
+        self.log_in("ada")
+        for name in ("ben", "cleo"):
+            self.invite("ada", name)
+        self.sh("holdfast offboard $APP-ada --revoke")
+        self.approved("policy grant $APP", "ben", "cleo")
+
+    def test_any_independent_approver_confirms_a_reset(self):
+        self.administrators()
+        self.sh("""holdfast policy put $APP-review --allow "development:$APP/*:approve"
+            holdfast user create $APP-dev --policy $APP-review --password-file password
+            by ada user reset $APP-abe -o raw > link""")
+        self.accept("abe")
+        self.log_in("dev")
+        self.approved("user confirm $APP-abe", "ada", "dev")
+        self.approved("policy grant $APP")
 
     def test_the_vault_api_shows_the_policies_that_a_role_was_granted(self):
         role = {"role_type": "jwt", "user_claim": "sub", "bound_audiences": "a", "bound_subject": "a", "token_policies": "access"}

@@ -4,15 +4,17 @@
 //! for it can log in as that. Two people are two only if neither is behind the token of the other. Logins of one entity are one person.
 
 mod person;
+mod provider;
 
 pub(crate) use person::Person;
 
+use crate::areas::administration::Grantee;
 use crate::areas::pipelines::PRINCIPAL_PREFIX;
 use crate::decide::Desk;
 use crate::identity::{Grants, IdentityState, Issuer, LoginSource, PERSON, jwt_principal, machine_principal, user_principal};
 use crate::ids::{PolicyName, PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::MAINTENANCE_LEVEL;
+use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL};
 use crate::policy::{Capability, ROOT};
 use crate::state::State;
 use crate::token::{Login, Token};
@@ -21,7 +23,8 @@ use std::collections::BTreeSet;
 impl Desk<'_> {
     /// Everybody who led to the caller's token, without the caller.
     pub(crate) fn makers(&self) -> Vec<PrincipalName> {
-        let makers = self.state.leading_to(self.token);
+        let mut makers = self.state.leading_to(self.token);
+        makers.extend(self.state.provider_authors(self.token).into_iter().cloned());
         makers.into_iter().filter(|maker| *maker != self.token.principal).collect()
     }
 
@@ -49,6 +52,11 @@ impl Desk<'_> {
         (asked_by, makers, asked): (&PrincipalName, &[PrincipalName], Stamp),
         approved_by: &[PrincipalName],
     ) -> Option<String> {
+        let participants = std::iter::once(asked_by).chain(approved_by);
+        let mut others = participants.filter(|other| **other != self.token.principal);
+        if let Some(why) = others.find_map(|other| self.state.why_tied_by_provider(self.token, other, makers)) {
+            return Some(why);
+        }
         if let Some(why) = self.why_requester(what, asked_by, makers) {
             return Some(why + &self.how_to_confirm(asked_by, asked));
         }
@@ -175,16 +183,20 @@ impl State {
         })
     }
 
-    /// Whether a token's holder could have logged in under this name, because they may say who logs in. For an OIDC role the state knows who
-    /// has written it, and only they could have chosen its provider.
+    /// Whether a token's holder could have logged in under this name. For a person at an identity provider, only the author of an
+    /// unconfirmed change could. For a workload, anyone could who may say who logs in.
     pub(crate) fn may_log_in_as(&self, token: &Token, name: &PrincipalName) -> bool {
-        let role = self.issuer_of(name).filter(|issuer| issuer.is_of_browser());
-        let authors = role.and_then(|role| self.areas.people.role(&role.name)?.authors.as_ref());
         let is_author = |authors: &Vec<PrincipalName>| {
-            let holders = self.by_all_names(&self.names_behind(token).into_iter().cloned().collect());
-            authors.iter().any(|author| holders.iter().any(|own| own == author || self.why_duplicates(own, author).is_some()))
+            self.names_behind(token).into_iter().any(|own| authors.iter().any(|author| self.is_same_person(own, author)))
         };
-        is_vouched_name(name) && self.may_vouch(token) && authors.is_none_or(is_author)
+        let Some(role) = self.issuer_of(name).filter(|issuer| issuer.is_interactive()) else {
+            return is_vouched_name(name) && self.may_vouch(token);
+        };
+        if self.members().level() < APPROVALS_LEVEL {
+            let authors = self.areas.people.role(&role.name).and_then(|role| role.authors.as_ref());
+            return self.may_vouch(token) && authors.is_none_or(is_author);
+        }
+        self.unconfirmed_change(&Grantee::Issuer(role.name.clone())).is_some_and(|change| is_author(&change.authors))
     }
 
     /// Whether a token may say who logs in, at some hour or from some place.

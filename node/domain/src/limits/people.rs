@@ -14,5 +14,3 @@ pub const PROFILE_FACTORS_MAX: usize = 16;
 pub const DISTINCT_PAIRS_MAX: usize = 100_000;
 /// Most pairs in a list of likely duplicates.
 pub const LISTED_DUPLICATES_MAX: usize = 1_000;
-/// Most recorded authors of a role. With more, they count as unknown.
-pub const ROLE_AUTHORS_MAX: usize = 64;

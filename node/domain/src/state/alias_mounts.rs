@@ -10,7 +10,7 @@ use crate::token::Login;
 
 const LDAP: &str = "ldap";
 /// Setting of a role: the claim that gives its users their alias name.
-const NAMED_BY: &str = "named_by";
+pub(super) const NAMED_BY: &str = "named_by";
 
 /// An auth mount.
 #[derive(Clone, Debug, PartialEq, Eq)]

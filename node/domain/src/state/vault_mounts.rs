@@ -38,6 +38,8 @@ impl AuthMount {
     pub const BIND_IP: &str = "strictly_bind_ip";
     /// Setting of a JWT or OIDC role: it names claims that prove a second factor.
     pub const MFA_CLAIMS: &str = "mfa_claims";
+    /// Setting of a mount's configuration: a digest of the encrypted settings that decide who a login is, such as the provider's CA.
+    pub const TRUST: &str = "trust";
     /// Setting of a role or a mount: `service` or `batch`, and for a mount also `default-batch`.
     pub const TOKEN_TYPE: &str = "token_type";
 

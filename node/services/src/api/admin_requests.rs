@@ -76,6 +76,13 @@ pub(super) fn parse(message: &v1::AdminRequest, own: Option<&Grantee>) -> Result
         Some(Kind::Grant(message)) => grant(message).map(AdminRequest::Grant),
         Some(Kind::Delegate(message)) => grant(message).map(AdminRequest::Delegate),
         Some(Kind::Confirm(user)) => Ok(AdminRequest::Confirm(IdentityName::parse(&user.name)?)),
+        Some(Kind::ConfirmIssuer(name)) => {
+            let role = match name.strip_prefix("cert-role/") {
+                Some(name) => Grantee::CertRole(IdentityName::parse(name)?),
+                None => Grantee::Issuer(IdentityName::parse(name.strip_prefix("issuer/").unwrap_or(name))?),
+            };
+            Ok(AdminRequest::ConfirmProvider { role, description: String::new() })
+        }
         Some(Kind::PutPolicy(policy)) => Ok(AdminRequest::Edit(PolicyEdit {
             name: PolicyName::parse(&policy.name)?,
             rules: Some(policy_rules::parse(&policy.rules)?),
@@ -115,6 +122,7 @@ pub(super) fn message(request: &AdminRequest) -> v1::AdminRequest {
             grantee: removal.from.to_string(),
             policies: removal.policies.iter().map(ToString::to_string).collect(),
         }),
+        AdminRequest::ConfirmProvider { role, .. } => Kind::ConfirmIssuer(role.to_string()),
     };
     v1::AdminRequest { kind: Some(kind) }
 }

@@ -16,6 +16,7 @@ pub mod own_credentials;
 pub(crate) mod passwords;
 pub(crate) mod token_reviews;
 mod tries;
+pub mod trust;
 mod turns;
 pub mod user_claim;
 

@@ -3,10 +3,10 @@
 mod cloud;
 
 use clap::Subcommand;
-use proto_client::v1::{self, issuer::Keys};
+use proto_client::v1::{self, admin_request::Kind, issuer::Keys};
 use serde_json::{Value, json};
 
-use super::grants;
+use super::{change::Proposal, grants};
 use crate::{
     exit::{Doing, Failure},
     input,
@@ -59,6 +59,14 @@ pub(crate) enum Command {
         groups_claim: Option<String>,
         #[command(flatten)]
         grants: Box<grants::Given>,
+    },
+    /// Have a second person confirm a changed identity provider.
+    #[command(after_help = "Examples:\n  holdfast issuer confirm oidc.people --propose")]
+    Confirm {
+        /// The issuer, or cert-role/NAME.
+        name: String,
+        #[command(flatten)]
+        proposal: Proposal,
     },
     /// List issuers.
     #[command(after_help = "Examples:\n  holdfast issuer list")]
@@ -136,6 +144,7 @@ impl Command {
                     table::rows(out, &["ISSUER", "URL", "AUDIENCE", "POLICIES"], issuers.iter().map(row))
                 })
             }
+            Command::Confirm { name, proposal } => confirm(session, &client, name, &proposal).await,
             Command::Delete { name } => {
                 let request = v1::IssuerRequest { name: name.clone() };
                 let done = client.issuers().delete(request).await.doing(|| format!("delete issuer {name}"))?;
@@ -143,6 +152,14 @@ impl Command {
             }
         }
     }
+}
+
+async fn confirm(session: &Session, client: &proto_client::Client, name: String, proposal: &Proposal) -> Result<(), Failure> {
+    if !proposal.propose {
+        return Err(Failure::usage("cannot confirm an issuer alone", "it needs a second person", "add --propose"));
+    }
+    let admin = Some(v1::AdminRequest { kind: Some(Kind::ConfirmIssuer(name)) });
+    proposal.submit(session, client, v1::ProposeChangeRequest { admin, ..Default::default() }).await
 }
 
 /// A bound claim as the API takes it.

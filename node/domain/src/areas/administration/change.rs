@@ -52,6 +52,13 @@ pub enum AdminRequest {
     Edit(PolicyEdit),
     /// Remove the policies, even those that deny the requester something.
     Remove(PolicyRemoval),
+    /// Confirm that the logins through a role are independent of those who changed its provider.
+    ConfirmProvider {
+        /// The issuer or certificate role.
+        role: Grantee,
+        /// The provider and who configured it. The leader sets it.
+        description: String,
+    },
 }
 
 /// A request, with the state in which it was reviewed.
@@ -99,6 +106,7 @@ impl AdminRequest {
             AdminRequest::Confirm(user) => Some(Grantee::User(user.clone())),
             AdminRequest::Edit(_) => None,
             AdminRequest::Remove(removal) => Some(removal.from.clone()),
+            AdminRequest::ConfirmProvider { role, .. } => Some(role.clone()),
         }
     }
 }
@@ -116,7 +124,7 @@ impl AdminChange {
         match self.request {
             AdminRequest::Grant(_) => "grant",
             AdminRequest::Delegate(_) => "delegate",
-            AdminRequest::Confirm(_) => "confirm",
+            AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. } => "confirm",
             AdminRequest::Edit(PolicyEdit { rules: Some(_), .. }) => "put-policy",
             AdminRequest::Edit(_) => "delete-policy",
             AdminRequest::Remove(_) => "remove-policies",
@@ -139,6 +147,9 @@ impl AdminChange {
             AdminRequest::Edit(PolicyEdit { rules: Some(_), .. }) => format!("write the policy {names}"),
             AdminRequest::Edit(_) => format!("delete the policy {names}"),
             AdminRequest::Remove(removal) => format!("remove {names} from {}", removal.from),
+            AdminRequest::ConfirmProvider { role, description } => {
+                format!("confirm that the logins through {role} ({description}) belong to independent people")
+            }
         }
     }
 
@@ -149,6 +160,6 @@ impl AdminChange {
             AdminRequest::Edit(edit) => edit.rules.iter().flatten().map(Rule::size_hint).sum(),
             _ => 0,
         };
-        limits::ENTITY_NAME_BYTES_MAX + self.request.policies().len() * (limits::NAME_BYTES_MAX + 2) + rules
+        limits::ENTITY_NAME_BYTES_MAX + limits::TEXT_BYTES_MAX + self.request.policies().len() * (limits::NAME_BYTES_MAX + 2) + rules
     }
 }

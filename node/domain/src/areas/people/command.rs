@@ -1,6 +1,7 @@
 //! Commands and events of the area.
 
-use super::{DistinctPair, LoginProfile, RoleHistory};
+use super::{DistinctPair, LoginProfile, ProviderChange, RoleHistory};
+use crate::areas::administration::Grantee;
 use crate::areas::entities::ENTITIES_FOLDER;
 use crate::areas::{Described, Recorded};
 use crate::ids::{IdentityName, PrincipalName};
@@ -38,6 +39,9 @@ pub enum PeopleEvent {
     },
     RoleWritten(Arc<RoleHistory>),
     RoleDeleted(IdentityName),
+    ProviderChanged(Arc<ProviderChange>),
+    /// The change was confirmed, or its role is gone.
+    ProviderChangeCleared(Grantee),
 }
 
 impl Described for PeopleCommand {
@@ -56,7 +60,9 @@ impl Recorded for PeopleEvent {
             Self::ProfileSet(_) | Self::ProfileForgotten(_) => Operation::PersonUpdate,
             Self::LoginRefused { .. } => Operation::LoginCause,
             Self::MarkedDistinct { .. } => Operation::PersonDistinct,
-            Self::RoleWritten(_) | Self::RoleDeleted(_) => Operation::IssuerHistory,
+            Self::RoleWritten(_) | Self::RoleDeleted(_) | Self::ProviderChanged(_) | Self::ProviderChangeCleared(_) => {
+                Operation::IssuerHistory
+            }
         }
     }
 
@@ -67,6 +73,8 @@ impl Recorded for PeopleEvent {
             Self::LoginRefused { subject, .. } | Self::MarkedDistinct { subject, .. } => subject,
             Self::RoleWritten(history) => history.issuer.as_str(),
             Self::RoleDeleted(issuer) => issuer.as_str(),
+            Self::ProviderChanged(change) => change.role.parts().1,
+            Self::ProviderChangeCleared(role) => role.parts().1,
         })
     }
 

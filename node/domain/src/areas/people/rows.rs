@@ -1,5 +1,6 @@
 //! The rows of the area.
 
+use crate::areas::administration::Grantee;
 use crate::identity::Attributes;
 use crate::ids::{IdentityName, PrincipalName, Stamp};
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,7 @@ pub enum PeopleRow {
     Profile(Arc<LoginProfile>),
     Distinct(Arc<DistinctPair>),
     Role(Arc<RoleHistory>),
+    ProviderChange(Arc<ProviderChange>),
 }
 
 /// What a provider stated at the last login of a principal. It outlives the role and the entity, so that audit records keep their names.
@@ -40,17 +42,34 @@ pub struct DistinctPair {
     pub created: Stamp,
 }
 
-/// Who could have chosen the provider of a role, and so could log in as any of its users.
+/// Since when a role has its provider, and what its logins prove.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoleHistory {
     /// The role.
     pub issuer: IdentityName,
-    /// Everyone who has written it, and who controlled their tokens. `None` if unknown, as for a role from an earlier release.
+    /// Who chose its provider; `None` if unknown. Unused from `APPROVALS_LEVEL` on, where [`ProviderChange`] replaces it.
     pub authors: Option<Vec<PrincipalName>>,
     /// When it was created, or last got another provider or other keys. Zero if that is older than this record.
     pub updated: Stamp,
     /// Whether it names claims that prove a second factor.
     pub proves_mfa: bool,
+}
+
+/// An unconfirmed change of who can log in through a role. Its authors may be behind any login since.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProviderChange {
+    /// The issuer or certificate role.
+    pub role: Grantee,
+    /// Who made it, and who controlled their logins.
+    pub authors: Vec<PrincipalName>,
+    /// Whether it was made only with tokens that have every permission.
+    pub is_by_unrestricted: bool,
+    /// The fingerprint of the provider before it. `None` for a new role.
+    pub before: Option<[u8; 32]>,
+    /// When it was made.
+    pub since: Stamp,
+    /// When the role got a trusted provider again. Logins from the time between stay tied.
+    pub undone: Option<Stamp>,
 }
 
 impl DistinctPair {

@@ -1,19 +1,21 @@
 //! The state of the area.
 
-use super::{DistinctPair, LoginProfile, PeopleCommand, PeopleEvent, PeopleRow, RoleHistory};
+use super::{DistinctPair, LoginProfile, PeopleCommand, PeopleEvent, PeopleRow, ProviderChange, RoleHistory};
 use crate::areas::Area;
+use crate::areas::administration::Grantee;
 use crate::areas::credentials::NoRequest;
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName, Stamp};
 use crate::record::{At, Digest};
 use imbl::OrdMap;
 use std::sync::Arc;
 
-/// Profiles of logins, decisions about duplicates, and the authors of roles.
+/// Profiles of logins, decisions about duplicates, and the providers of roles.
 #[derive(Clone, Debug, Default)]
 pub struct People {
     profiles: OrdMap<PrincipalName, Arc<LoginProfile>>,
     distinct: OrdMap<[PrincipalName; 2], Arc<DistinctPair>>,
     roles: OrdMap<IdentityName, Arc<RoleHistory>>,
+    provider_changes: OrdMap<Grantee, Arc<ProviderChange>>,
 }
 
 impl People {
@@ -40,12 +42,23 @@ impl People {
         self.roles.get(issuer).map(|history| &**history)
     }
 
+    pub(crate) fn provider_change(&self, role: &Grantee) -> Option<&ProviderChange> {
+        self.provider_changes.get(role).map(|change| &**change)
+    }
+
+    pub(crate) fn provider_changes(&self) -> impl Iterator<Item = &ProviderChange> {
+        self.provider_changes.values().map(|change| &**change)
+    }
+
     /// Returns the row that it replaces.
     fn insert(&mut self, row: PeopleRow) -> Option<PeopleRow> {
         match row {
             PeopleRow::Profile(profile) => self.profiles.insert(profile.principal.clone(), profile).map(PeopleRow::Profile),
             PeopleRow::Distinct(pair) => self.distinct.insert(pair.logins.clone(), pair).map(PeopleRow::Distinct),
             PeopleRow::Role(history) => self.roles.insert(history.issuer.clone(), history).map(PeopleRow::Role),
+            PeopleRow::ProviderChange(change) => {
+                self.provider_changes.insert(change.role.clone(), change).map(PeopleRow::ProviderChange)
+            }
         }
     }
 }
@@ -69,6 +82,8 @@ impl Area for People {
             PeopleEvent::RoleWritten(history) => put(self, PeopleRow::Role(history.clone())),
             PeopleEvent::ProfileForgotten(principal) => self.profiles.remove(principal).map(PeopleRow::Profile),
             PeopleEvent::RoleDeleted(issuer) => self.roles.remove(issuer).map(PeopleRow::Role),
+            PeopleEvent::ProviderChanged(change) => put(self, PeopleRow::ProviderChange(change.clone())),
+            PeopleEvent::ProviderChangeCleared(role) => self.provider_changes.remove(role).map(PeopleRow::ProviderChange),
             PeopleEvent::LoginRefused { .. } => None,
         };
         if let Some(old) = old {
@@ -80,7 +95,8 @@ impl Area for People {
     fn rows(&self) -> impl Iterator<Item = PeopleRow> + '_ {
         let profiles = self.profiles.values().cloned().map(PeopleRow::Profile);
         let distinct = self.distinct.values().cloned().map(PeopleRow::Distinct);
-        profiles.chain(distinct).chain(self.roles.values().cloned().map(PeopleRow::Role))
+        let changes = self.provider_changes.values().cloned().map(PeopleRow::ProviderChange);
+        profiles.chain(distinct).chain(self.roles.values().cloned().map(PeopleRow::Role)).chain(changes)
     }
 
     fn take(&mut self, row: PeopleRow) {

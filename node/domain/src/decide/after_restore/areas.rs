@@ -237,6 +237,12 @@ fn of_people(event: &PeopleEvent) -> AfterRestore<PeopleEvent> {
     use PeopleEvent as E;
     match event {
         E::MarkedDistinct { .. } => Lost,
-        E::ProfileSet(_) | E::ProfileForgotten(_) | E::LoginRefused { .. } | E::RoleWritten(_) | E::RoleDeleted(_) => Ignore,
+        E::ProfileSet(_)
+        | E::ProfileForgotten(_)
+        | E::LoginRefused { .. }
+        | E::RoleWritten(_)
+        | E::RoleDeleted(_)
+        | E::ProviderChanged(_)
+        | E::ProviderChangeCleared(_) => Ignore,
     }
 }

@@ -169,9 +169,9 @@ fn indirect_creators(state: &State, token: &Token) -> Vec<PrincipalName> {
     distinct(&names)
 }
 
-/// Who may have obtained this token through a reset.
+/// Who may have obtained this token through a reset, or by changing an identity provider.
 fn resetters(state: &State, token: &Token) -> Vec<PrincipalName> {
-    let mut names: Vec<&PrincipalName> = Vec::new();
+    let mut names: Vec<&PrincipalName> = state.provider_authors(token);
     for name in state.names_behind(token) {
         names.extend(state.reset_by(name, state.outlives_resets(token).then_some(Stamp(0))));
         names.extend(state.created_under(name));

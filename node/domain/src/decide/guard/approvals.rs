@@ -58,10 +58,9 @@ impl Desk<'_> {
         let approved_too = |other: &PrincipalName| {
             let tokens = self.state.tokens().filter(|token| token.principal == *other);
             let makers: Vec<_> = tokens.flat_map(|token| self.state.names_behind(token)).cloned().collect();
-            Some(format!("{other} and {who} approved {what}, and {}", self.why_one_hand(other, &makers)?))
+            Some(format!("{other} and {who} approved {what}, and {}", self.why_one_hand(&makers)?))
         };
-        let asked_for_it =
-            self.why_one_hand(asked, makers).map(|why| format!("{asked} asked for {what}, {who} approved it, and {why}"));
+        let asked_for_it = self.why_one_hand(makers).map(|why| format!("{asked} asked for {what}, {who} approved it, and {why}"));
         let told = asked_for_it.or_else(|| approved_by.iter().filter(|other| *other != who).find_map(approved_too))?;
         notice::alert(
             self.state,
@@ -72,8 +71,8 @@ impl Desk<'_> {
         )
     }
 
-    /// Why the caller may be the same person as `other`, to whose token `makers` led.
-    fn why_one_hand(&self, other: &PrincipalName, makers: &[PrincipalName]) -> Option<String> {
+    /// Why the caller may be the same person as the one to whose token `makers` led.
+    fn why_one_hand(&self, makers: &[PrincipalName]) -> Option<String> {
         let all_names = |name: &PrincipalName| self.state.areas.entities.all_logins_of(name);
         let makers: BTreeSet<_> = makers.iter().flat_map(all_names).collect();
         let lineage = || self.state.lineage(self.token);
@@ -82,17 +81,7 @@ impl Desk<'_> {
         let is_noted =
             |token: &&Token| self.state.identity.token_note(&token.accessor).is_some_and(|note| !note.makers.is_empty());
         let noted = lineage().filter(is_noted).map(|token| &token.created_by).filter(|maker| maker.as_str() != ROOT);
-        let names_of_other = all_names(other);
-        let is_of_other = |token: &Token| names_of_other.contains(&token.principal) && !self.state.gives_root(token);
-        if let Some(maker) = before.chain(noted).find(|maker| makers.contains(*maker)) {
-            Some(format!("{maker} created the tokens of both"))
-        } else if self.state.is_vouched_for(self.token)
-            && self.state.tokens().any(|token| is_of_other(token) && self.state.may_vouch(token))
-        {
-            Some(format!("{other} controls who can log in as {}", self.token.principal))
-        } else {
-            None
-        }
+        before.chain(noted).find(|maker| makers.contains(*maker)).map(|maker| format!("{maker} created the tokens of both"))
     }
 }
 

@@ -104,6 +104,9 @@ pub(crate) fn of_decision(
             noticed.extend(credentials::accompanying_records(state, token, event, context.stamp));
             noticed.extend(people::role_record(state, token, event, context.stamp));
         }
+        if let Some(token) = token {
+            noticed.extend(people::provider_records(state, token, event, context.stamp));
+        }
         let Event::Refused { operation, rejection, .. } = event else { continue };
         denied = denied.or(rejection.is_denial().then_some(*operation));
         let raised = of_rejection(state, context.stamp, token, *operation, rejection);

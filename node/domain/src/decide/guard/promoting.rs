@@ -98,7 +98,6 @@ impl Desk<'_> {
         let mut events = vec![Event::Guard(GuardEvent::PromotionApproved { promotion: id, to: plan.to.clone() })];
         let what = format!("promotion {id} to {}", plan.to);
         events.extend(self.one_hand((AlertKind::Promotion, &what), (&plan.requested_by, makers), &plan.approved_by));
-        events.extend(approvers::recent_role_alert(self, &what).filter(|_| is_protected));
         Ok((events, Answer::Done))
     }
 

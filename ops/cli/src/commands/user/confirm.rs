@@ -15,7 +15,7 @@ use crate::{
 #[command(after_help = "Examples:
   holdfast user confirm ben --propose
 
-Another administrator checks with the user, and approves. Only the root token needs no approval.")]
+Any independent approver checks with the user, and approves. Only the root token needs no approval.")]
 pub(crate) struct Confirm {
     /// The user name.
     name: String,

@@ -1,16 +1,17 @@
 //! Confirms that a login is independent of those who invited or reset it. What it did before stays tied to them.
 
 use super::recorded;
-use crate::areas::administration::AdministrationEvent;
+use crate::areas::administration::{AdminRequest, AdministrationEvent};
 use crate::decide::areas::credentials;
 use crate::decide::{Desk, FOUNDER};
 use crate::event::Event;
-use crate::identity::user_principal;
+use crate::identity::{LoginSource, user_principal};
 use crate::ids::{IdentityName, PrincipalName, Stamp};
-use crate::policy::ROOT;
+use crate::policy::{Capability, ROOT};
 use crate::rejection::{Rejection, SYSTEM};
 use crate::state::State;
 use crate::token::Token;
+use std::collections::BTreeSet;
 
 impl State {
     /// Since when the user of this name is independent of their creator.
@@ -19,6 +20,45 @@ impl State {
         let at = *self.areas.administration.confirmed.get(name)?;
         let user = self.identity.user(&IdentityName::parse(name.as_str()).ok()?)?;
         (user.created < at).then_some(at)
+    }
+}
+
+/// Whether the request is a confirmation, and the token's holder a person who approves anything. Knowing a colleague takes no administrator.
+pub(super) fn may_approve(state: &State, request: &AdminRequest, token: &Token) -> bool {
+    let who = &token.principal;
+    let is_person = match state.identity.login_source(who) {
+        Some(LoginSource::Issuer(issuer)) => issuer.is_interactive(),
+        source => matches!(source, Some(LoginSource::User(_))),
+    };
+    if !is_person || !matches!(request, AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. }) {
+        return false;
+    }
+    let grants = state.grants_of(token);
+    let rules: Vec<_> =
+        grants.policies().flat_map(|policy| &policy.rules).filter(|rule| rule.capabilities.has(Capability::Approve)).collect();
+    let is_approver = rules.iter().any(|rule| !rule.deny && (token.mfa || !rule.conditions.mfa))
+        || state.areas.break_glass.profiles().any(|profile| profile.approver(who).is_some());
+    // A denial in all environments may be about this user or role.
+    is_approver && token.terms.environments.is_empty() && !rules.iter().any(|rule| rule.deny && rule.environment.is_none())
+}
+
+/// Those of whom the approver of a confirmation must be independent, besides its requester.
+pub(super) fn parties(state: &State, request: &AdminRequest, approver: &PrincipalName) -> BTreeSet<PrincipalName> {
+    match request {
+        AdminRequest::Confirm(user) => {
+            let name = user_principal(user);
+            let (own, resetters) = (state.areas.entities.all_logins_of(&name), state.reset_by(&name, None));
+            if resetters.is_empty() || !own.contains(approver) || state.issuer_of(approver).is_none() {
+                return BTreeSet::from([name.clone()]);
+            }
+            // Through single sign-on, a user can say that they have their password back.
+            let creators = state.identity.user(user).map(|user| &user.created_by);
+            resetters.into_iter().chain(creators).cloned().collect()
+        }
+        AdminRequest::ConfirmProvider { role, .. } => {
+            state.changes_of_provider(role).into_iter().flat_map(|change| &change.authors).cloned().collect()
+        }
+        _ => BTreeSet::new(),
     }
 }
 

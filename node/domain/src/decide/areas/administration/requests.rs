@@ -4,11 +4,13 @@ use super::holder::Holder;
 use super::{confirmation, edits, grants};
 use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
 use crate::areas::changes::ChangeRequest;
+use crate::decide::areas::people;
 use crate::decide::two_people::next_login;
 use crate::decide::{Desk, FOUNDER};
 use crate::event::Event;
 use crate::identity::user_principal;
 use crate::ids::{PrincipalName, Stamp};
+use crate::operation::APPROVALS_LEVEL;
 use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -19,6 +21,9 @@ pub(in crate::decide) fn reviewed(desk: &Desk<'_>, change: &AdminChange) -> Resu
     let request = match &change.request {
         AdminRequest::Grant(grant) => AdminRequest::Grant(grants::normalized(desk.state, grant)?),
         AdminRequest::Delegate(grant) => AdminRequest::Delegate(grants::normalized(desk.state, grant)?),
+        AdminRequest::ConfirmProvider { role, .. } => {
+            AdminRequest::ConfirmProvider { role: role.clone(), description: people::describe_provider(desk.state, role) }
+        }
         AdminRequest::Remove(removal) => AdminRequest::Remove(edits::normalized(desk.state, removal)?),
         other => other.clone(),
     };
@@ -49,6 +54,9 @@ pub(in crate::decide) fn permit_request(desk: &Desk<'_>, change: &AdminChange) -
 }
 
 pub(in crate::decide) fn permit_approval(desk: &Desk<'_>, change: &AdminChange) -> Result<(), Rejection> {
+    if confirmation::may_approve(desk.state, &change.request, desk.token) && desk.is_own_login() {
+        return Ok(());
+    }
     approver_needs(change).iter().try_for_each(|(capability, subject)| desk.permit_system(*capability, subject).map(drop))
 }
 
@@ -61,7 +69,10 @@ pub(in crate::decide) fn could_approve(
     now: Stamp,
 ) -> bool {
     let needs = approver_needs(change);
-    let may = |token: &Token| needs.iter().all(|(capability, subject)| state.token_could(token, *capability, None, subject));
+    let may = |token: &Token| {
+        confirmation::may_approve(state, &change.request, token)
+            || needs.iter().all(|(capability, subject)| state.token_could(token, *capability, None, subject))
+    };
     has_token(state, who, now, may) && why_dependent(state, change, request, who, now).is_none()
 }
 
@@ -92,6 +103,7 @@ pub(in crate::decide) fn effects(
         AdminRequest::Confirm(user) => confirmation::confirm(desk, user),
         AdminRequest::Edit(edit) => edits::edit(desk, edit),
         AdminRequest::Remove(removal) => edits::remove(desk.state, removal),
+        AdminRequest::ConfirmProvider { role, .. } => people::confirm_provider(desk.state, role),
     }
 }
 
@@ -113,21 +125,36 @@ pub(in crate::decide) fn why_dependent(
 ) -> Option<String> {
     let person = state.person(approver).with_tokens(now);
     let mut behind_request = state.person(&request.requested_by).through(&request.makers).since(request.created).possible_users();
-    if let AdminRequest::Confirm(user) = &change.request {
-        let name = user_principal(user);
-        let confirmed = state.person(&name);
-        if let Some(why) = confirmed.why_same(&person) {
-            return Some(format!("{approver} cannot vouch for {user}, because {why}"));
+    for name in confirmation::parties(state, &change.request, approver) {
+        let party = state.person(&name);
+        if let Some(why) = party.why_same(&person) {
+            return Some(format!(
+                "{} cannot vouch for {}, because {why}",
+                state.label(approver),
+                change.request.target().subject()
+            ));
         }
-        behind_request.extend(confirmed.possible_users());
+        behind_request.extend(party.possible_users());
     }
-    // Elsewhere a common creator is accepted. Here they could give themselves any policy with two logins, unless they may grant it anyway.
+    // Elsewhere a common creator is accepted. Here they could give themselves any policy with two logins, unless they may grant it anyway:
+    // as themselves, which a disabled user could before they left, or as the approver.
     let has_nothing_to_gain = |name: &PrincipalName| {
-        [ROOT, FOUNDER].contains(&name.as_str()) || has_token(state, name, now, |token| state.is_unrestricted(token))
+        [ROOT, FOUNDER].contains(&name.as_str())
+            || state.next_login_token(name).is_some_and(|token| state.is_unrestricted(&token))
+            || has_token(state, name, now, |token| state.is_unrestricted(token))
     };
+    let is_namesake = |token: &Token| state.names_behind(token).iter().any(|name| *name != approver);
+    let mut stored = state.tokens().filter(|token| token.principal == *approver && state.is_good_at(token, now));
+    if has_nothing_to_gain(approver) && !stored.any(is_namesake) {
+        return None;
+    }
     let is_harmless = |name: &PrincipalName| state.areas.entities.all_logins_of(name).iter().any(has_nothing_to_gain);
     if let Some(common) = person.possible_users().iter().find(|name| behind_request.contains(*name) && !is_harmless(name)) {
         return Some(format!("{common} created or reset the logins on both sides of this request"));
+    }
+    // Such a person is judged by when they logged in, which `why_not_another` does.
+    if state.members().level() >= APPROVALS_LEVEL && state.issuer_of(approver).is_some_and(|role| role.is_interactive()) {
+        return None;
     }
     let controls =
         |name: &&PrincipalName| !is_harmless(name) && has_token(state, name, now, |token| state.may_log_in_as(token, approver));
@@ -143,6 +170,9 @@ fn has_token(state: &State, who: &PrincipalName, now: Stamp, test: impl Fn(&Toke
 }
 
 fn versions(state: &State, request: &AdminRequest) -> [u8; 32] {
+    if let AdminRequest::ConfirmProvider { role, .. } = request {
+        return state.provider_fingerprint(role).unwrap_or_default();
+    }
     let of_target = request.target().and_then(|target| Holder::find(state, &target)).map_or([0; 2], Holder::version);
     let policies = request.policies().iter();
     // A policy that is deleted and written again repeats its version, but not its time.

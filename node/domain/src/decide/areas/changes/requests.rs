@@ -1,6 +1,5 @@
 //! The life cycle of a change request, whatever it changes.
 
-use super::approvers::recent_role_alert;
 use super::{kinds, record, rules};
 use crate::areas::changes::{Change, ChangeRequest, ChangesEvent, Outcome, Prepared, RequestRef};
 use crate::decide::guard::notice;
@@ -54,7 +53,6 @@ pub(super) fn approve(desk: &Desk<'_>, request: &ChangeRequest) -> Result<Vec<Ev
     kinds::check_fresh(desk.state, &request.change)?;
     let mut events = vec![record(ChangesEvent::Approved { request: RequestRef::to(request) })];
     events.extend(desk.one_hand((AlertKind::Governance, request.name().as_str()), (requested_by, makers), approved_by));
-    events.extend(recent_role_alert(desk, &request.name()));
     Ok(events)
 }
 

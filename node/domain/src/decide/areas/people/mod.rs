@@ -1,9 +1,11 @@
 //! The rules of the area: deciding about likely duplicates, and the records that accompany logins and changes of roles.
 
 mod profiles;
+mod provider_changes;
 mod roles;
 
 pub(in crate::decide) use profiles::{profile_records, refusal_record};
+pub(in crate::decide) use provider_changes::{confirm_provider, describe_provider, provider_records};
 pub(in crate::decide) use roles::role_record;
 
 use crate::areas::credentials::NoRequest;

@@ -1,15 +1,13 @@
-//! Records who writes a role for people, and when its provider changes. The two-person rule reads that.
+//! Records since when a role for people has its provider, and whether it proves a second factor.
 
 use super::recorded;
 use crate::areas::people::{PeopleEvent, RoleHistory};
 use crate::event::Event;
 use crate::identity::{IdentityEvent, Issuer};
-use crate::ids::{PrincipalName, Stamp};
-use crate::limits;
-use crate::operation::PEOPLE_LEVEL;
+use crate::ids::Stamp;
+use crate::operation::{APPROVALS_LEVEL, PEOPLE_LEVEL};
 use crate::state::State;
 use crate::token::Token;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The record that accompanies an event which the holder of `token` caused.
@@ -38,11 +36,14 @@ fn history_after(state: &State, token: &Token, issuer: &Issuer, now: Stamp) -> O
         (&old.url, &old.keys, &old.audience, old.is_of_browser())
             == (&issuer.url, &issuer.keys, &issuer.audience, issuer.is_of_browser())
     });
-    let earlier = if old.is_some() { known.and_then(|known| known.authors.clone()) } else { Some(Vec::new()) };
-    let authors = earlier.map(|earlier| earlier.into_iter().chain(state.leading_to(token)).collect::<BTreeSet<PrincipalName>>());
+    let authors = if keeps_provider {
+        known.and_then(|known| known.authors.clone())
+    } else {
+        Some(Vec::from_iter(state.leading_to(token)))
+    };
     let history = RoleHistory {
         issuer: issuer.name.clone(),
-        authors: authors.filter(|authors| authors.len() <= limits::ROLE_AUTHORS_MAX).map(Vec::from_iter),
+        authors: authors.filter(|_| state.members().level() < APPROVALS_LEVEL),
         updated: if keeps_provider { known.map_or(Stamp(0), |known| known.updated) } else { now },
         proves_mfa,
     };

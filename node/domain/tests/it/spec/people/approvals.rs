@@ -70,12 +70,10 @@ fn writing_a_role_again_with_the_same_provider_keeps_its_approvers() {
 }
 
 #[test]
-fn an_administrator_can_approve_for_an_sso_user_unless_they_have_written_that_role() {
+fn an_administrator_who_writes_a_role_again_can_still_approve_for_its_users() {
     let world = team().and(done(create_user("ida", &["basic", "keepers"]))).and(logged_in("ida"));
     let world = world.and(done(put_profile(profile_of(ANA, &[BEN, CAT, "ida"])))).and(by("ana", request()));
-    world.clone().when("ida", approve()).then_is_done();
-    let asked = world.and(by("ida", oidc_role("people", PROVIDER))).when("ida", approve());
-    assert!(asked.rejection().to_string().contains("manages the identity provider's role"), "{}", asked.rejection());
+    world.and(by("ida", oidc_role("people", PROVIDER))).when("ida", approve()).then_is_done();
 }
 
 #[test]

@@ -3,7 +3,8 @@
 use super::*;
 use crate::golden::{assert_golden, hex};
 use node_domain::Event;
-use node_domain::areas::people::{DistinctPair, LoginProfile, PeopleEvent, PeopleRow, RoleHistory};
+use node_domain::areas::administration::Grantee;
+use node_domain::areas::people::{DistinctPair, LoginProfile, PeopleEvent, PeopleRow, ProviderChange, RoleHistory};
 use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::state::Piece;
 use proto_record::codec::{self, Kind};
@@ -29,6 +30,14 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         updated: Stamp(7),
         proves_mfa: true,
     });
+    let change = Arc::new(ProviderChange {
+        role: Grantee::Issuer(called("idp")),
+        authors: vec![principal("ida")],
+        is_by_unrestricted: true,
+        before: Some([3; 32]),
+        since: Stamp(8),
+        undone: Some(Stamp(9)),
+    });
     let events = [
         ("ProfileSet", PeopleEvent::ProfileSet(profile.clone())),
         ("ProfileForgotten", PeopleEvent::ProfileForgotten(principal(ANA))),
@@ -36,11 +45,14 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         ("MarkedDistinct", PeopleEvent::MarkedDistinct { subject: "both".into(), pair: pair.clone() }),
         ("RoleWritten", PeopleEvent::RoleWritten(role.clone())),
         ("RoleDeleted", PeopleEvent::RoleDeleted(called("idp"))),
+        ("ProviderChanged", PeopleEvent::ProviderChanged(change.clone())),
+        ("ProviderChangeCleared", PeopleEvent::ProviderChangeCleared(change.role.clone())),
     ];
     let rows = [
         ("Row/Profile", PeopleRow::Profile(profile)),
         ("Row/Distinct", PeopleRow::Distinct(pair)),
         ("Row/Role", PeopleRow::Role(role)),
+        ("Row/ProviderChange", PeopleRow::ProviderChange(change)),
     ];
     let events = events.map(|(name, event)| (name, codec::encode(Kind::Event, &Event::Area(AreaEvent::People(event)))));
     let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::People(row))))));

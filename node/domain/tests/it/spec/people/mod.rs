@@ -5,6 +5,7 @@ mod duplicates;
 mod golden;
 mod idle;
 mod logins;
+mod provider_changes;
 mod resolver;
 
 use super::break_glass::{by, create_user, identity, logged_in};

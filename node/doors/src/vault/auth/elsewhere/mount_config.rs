@@ -8,6 +8,8 @@ use crate::vault::auth::{AWS, Mount, has_browsers, only_without_namespace};
 use crate::vault::call::Call;
 use crate::vault::shelf::entry;
 use node_domain::identity::Issuer;
+use node_domain::state::AuthMount;
+use node_services::authn::trust;
 use proto::v1;
 use serde_json::Value;
 
@@ -23,12 +25,18 @@ pub(super) async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> 
         // As in Vault, all of it is said anew.
         kind => config_validation::checked(vault, kind, call).await.map_err(Refusal::recorded)?,
     };
+    let stored = vault.shelved(MOUNTS, mount.path).and_then(|mut about| about.remove(AuthMount::TRUST));
+    let trust = if has_browsers(mount.kind) { trust::after_write(stored, before.as_ref(), &said) } else { String::new() };
     // Some roles may have the new settings already, if an earlier request ended halfway.
     let settings: Vec<Call> = before.into_iter().chain([said.clone()]).map(|about| call.with_body(about)).collect();
     let whole = call.with_body(said.clone());
     let usual = whole.text("default_role").map_err(Refusal::recorded)?;
     let source = issuers::source(mount.kind, &whole).map_err(Refusal::recorded)?;
-    let about = entry([("default_role", usual.unwrap_or_default()), (Issuer::SOURCE, source.unwrap_or_default())]);
+    let about = entry([
+        ("default_role", usual.unwrap_or_default()),
+        (Issuer::SOURCE, source.unwrap_or_default()),
+        (AuthMount::TRUST, trust),
+    ]);
     let is_first = vault.shelved(MOUNTS, mount.path).is_none();
     if has_browsers(mount.kind) {
         browsers::keep_secret(vault, call, mount).await?;
@@ -45,6 +53,7 @@ pub(super) async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> 
     for name in names(vault, mount) {
         warnings.extend(put_again(&Role { vault, call, mount, name }, &settings, is_first).await?);
     }
+    warnings.extend(vault.door.view().state.unconfirmed_provider_warning(mount.path));
     Ok(Answer::done(warnings))
 }
 

@@ -3,6 +3,7 @@
 use super::{Checked, Drawn, LoginService, TRIES, statement};
 use crate::authn::directories::{CASE, EVERYBODY, OWN_GROUPS, compared, directory, role_name, roles_of};
 use crate::authn::own_credentials;
+use crate::authn::trust;
 use crate::authn::user_claim::is_of_journal;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
 use node_adapters::ldap::{Directory, Person};
@@ -13,6 +14,7 @@ use node_domain::identity::{Attributes, DirectoryLogin, FailedBy, IssuerKeys, Jw
 use node_domain::ids::IdentityName;
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::policy::vault_settings::{BARE, TOKEN_USES};
+use node_domain::state::AuthMount;
 use node_domain::vault_paths::to_holdfast;
 use proto::v1;
 use serde_json::{Map, Value};
@@ -111,6 +113,11 @@ impl ServiceContext {
         }
         let settings: Map<String, Value> =
             settings.get("text").and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+        // A configuration that was overwritten as a secret would change who logs in, unseen by the two-person rule.
+        let has_other_url = known.is_some_and(|known| settings.get("url").and_then(Value::as_str) != Some(known.url.as_str()));
+        if custom.get(AuthMount::TRUST).is_some_and(|stored| has_other_url || *stored != trust::digest(&settings)) {
+            return Ok((Checked::plain(refused(FailedBy::Keys)), Said::default()));
+        }
         let secret = self.opened_setting(&view, &shown.secret).await?.and_then(|(_, mut fields)| fields.remove("password"));
         let is_called_so = settings.get("username_as_alias").and_then(Value::as_bool).unwrap_or(false);
         let (asked, name) = ((shown.start.as_str(), directory(&settings, secret)), compared(&shown.name, has_case));

@@ -12,7 +12,9 @@ use node_domain::identity::{Issuer, IssuerKeys, PERSON};
 use node_domain::ids::IdentityName;
 use node_domain::limits::TEXT_BYTES_MAX;
 use node_domain::policy::vault_settings::{BARE, TOKEN_USES};
+use node_domain::state::AuthMount;
 use node_services::authn::directories::{CASE, EVERYBODY, PEOPLE_FILTER, directory};
+use node_services::authn::trust;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Map, Value, json};
@@ -161,6 +163,8 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let before = before.map(|said| everybody.confirmed(said)).transpose()?;
     let mut all = of_directory(call, &before.clone().unwrap_or_default()).map_err(Refusal::recorded)?;
     check(call, &all).map_err(Refusal::recorded)?;
+    let stored = vault.shelved(MOUNTS, mount.path).and_then(|mut about| about.remove(AuthMount::TRUST));
+    let trust = trust::after_write(stored, before.as_ref(), &all);
     // What is said of tokens stays as it was written.
     let of_tokens = call.with_body(schema::known(call, &[schema::TOKEN], &[]));
     all.extend(added(&of_tokens, before).into_iter().filter(|(name, _)| name.starts_with("token_")));
@@ -174,6 +178,7 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let (IssuerKeys::Inline(keys) | IssuerKeys::Url(keys)) = desk.keys();
     let about = entry([
         (Issuer::SOURCE, Issuer::source_of(&url, &keys)),
+        (AuthMount::TRUST, trust),
         (TOKEN_USES, count(uses.min(u32::MAX.into()))),
         (BARE, mark(is_bare?)),
         (CASE, mark(has_case?)),
@@ -194,7 +199,8 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let is_asked = |(name, value, _): &(&str, &str, &str)| said.text(name).is_ok_and(|text| text.as_deref() == Some(*value));
     let idle = WITHOUT_EFFECT.into_iter().filter(is_asked);
     let idle = idle.map(|(name, _, instead)| format!("{name} has no effect: {instead}"));
-    Ok(Answer::done(idle.chain(filter).collect()))
+    let unconfirmed = vault.door.view().state.unconfirmed_provider_warning(mount.path);
+    Ok(Answer::done(idle.chain(filter).chain(unconfirmed).collect()))
 }
 
 #[cfg(test)]

@@ -1,0 +1,156 @@
+//! Records who changes the provider of a login role, until a second person confirms that. `two_people/provider.rs` draws the consequences.
+
+use super::recorded;
+use crate::areas::administration::Grantee;
+use crate::areas::people::{PeopleEvent, ProviderChange};
+use crate::decide::FOUNDER;
+use crate::event::Event;
+use crate::identity::{IdentityEvent, Issuer, IssuerKeys};
+use crate::ids::{PrincipalName, Stamp};
+use crate::limits;
+use crate::operation::APPROVALS_LEVEL;
+use crate::policy::ROOT;
+use crate::policy::vault_settings::{HOME, LOGINS_ELSEWHERE, ROLES_ELSEWHERE};
+use crate::rejection::Rejection;
+use crate::state::State;
+use crate::token::Token;
+use std::sync::Arc;
+
+/// A role, and the fingerprint of its provider after a write. `None` if it is deleted.
+type RoleWrite = (Grantee, Option<[u8; 32]>);
+
+/// The records that accompany an event which the holder of `token` caused.
+pub(in crate::decide) fn provider_records(state: &State, token: &Token, event: &Event, now: Stamp) -> Vec<Event> {
+    let writes = role_writes(state, event);
+    if writes.is_empty() || state.members().level() < APPROVALS_LEVEL {
+        return Vec::new();
+    }
+    let is_obsolete = |change: &&ProviderChange| {
+        change.since.plus_ms(limits::CHANGE_AGE_MS) < now
+            && state.provider_fingerprint(&change.role).is_none()
+            && !has_tied_tokens(state, change, now)
+    };
+    // A deletion leaves at most one record and removes two old ones, so they do not pile up.
+    let deletions = writes.iter().filter(|(_, after)| after.is_none()).count();
+    let obsolete = state.areas.people.provider_changes().filter(is_obsolete).take(2 * deletions).map(cleared);
+    obsolete.chain(writes.into_iter().filter_map(|write| record_of(state, token, write, now))).collect()
+}
+
+/// Confirms a role's provider, also for the other roles that have it.
+pub(in crate::decide) fn confirm_provider(state: &State, role: &Grantee) -> Result<Vec<Event>, Rejection> {
+    state.check_feature(APPROVALS_LEVEL, "confirmation of identity providers")?;
+    let (kind, name) = role.parts();
+    state.provider_fingerprint(role).ok_or_else(|| Rejection::not_found(kind, name))?;
+    let events: Vec<Event> = state.changes_of_provider(role).into_iter().map(cleared).collect();
+    if events.is_empty() {
+        return Err(Rejection::invalid(format!("{name} has no unconfirmed change, so there is nothing to confirm")));
+    }
+    Ok(events)
+}
+
+/// What the approver of a confirmation checks.
+pub(in crate::decide) fn describe_provider(state: &State, role: &Grantee) -> String {
+    let authors = state.areas.people.provider_change(role).into_iter().flat_map(|change| &change.authors);
+    let authors = authors.map(|name| state.label(name)).collect::<Vec<_>>().join(", ");
+    let source = issuer(state, role).map_or_else(String::new, |issuer| match &issuer.keys {
+        _ if issuer.is_directory() => format!("{}, ", issuer.url),
+        IssuerKeys::Url(keys) => format!("{}, client {}, keys at {keys}, ", issuer.url, issuer.audience),
+        IssuerKeys::Inline(_) => format!("{}, client {}, uploaded keys, ", issuer.url, issuer.audience),
+    });
+    limits::cut(format!("{source}configured by {authors}"), limits::TEXT_BYTES_MAX)
+}
+
+fn role_writes(state: &State, event: &Event) -> Vec<RoleWrite> {
+    use IdentityEvent as E;
+    match event {
+        Event::Identity(E::IssuerPut { issuer } | E::IssuerUpdated { issuer }) if has_logins(issuer) => {
+            vec![(Grantee::Issuer(issuer.name.clone()), Some(state.issuer_fingerprint(issuer, None)))]
+        }
+        Event::Identity(E::CertRolePut { role } | E::CertRoleUpdated { role }) => {
+            vec![(Grantee::CertRole(role.name.clone()), Some(role.provider_fingerprint()))]
+        }
+        Event::Identity(E::IssuerDeleted { name }) if state.identity.issuer(name).is_some_and(has_logins) => {
+            vec![(Grantee::Issuer(name.clone()), None)]
+        }
+        Event::Identity(E::CertRoleDeleted { name }) => vec![(Grantee::CertRole(name.clone()), None)],
+        Event::SecretVersionAdded { environment, path, about, .. }
+        | Event::SecretMetadataChanged { environment, path, about, .. }
+            if environment.as_str() == HOME
+                && [LOGINS_ELSEWHERE, ROLES_ELSEWHERE].iter().any(|folder| path.as_str().starts_with(folder)) =>
+        {
+            let written = about.custom.as_ref().map(|custom| (path.as_str(), custom));
+            let changed = |issuer: &Issuer| {
+                let after = state.issuer_fingerprint(issuer, written);
+                (after != state.issuer_fingerprint(issuer, None)).then(|| (Grantee::Issuer(issuer.name.clone()), Some(after)))
+            };
+            roles_for_people(state).filter_map(changed).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn record_of(state: &State, token: &Token, (role, after): RoleWrite, now: Stamp) -> Option<Event> {
+    let (stored, before) = (state.areas.people.provider_change(&role), state.provider_fingerprint(&role));
+    let mut authors = state.person(&token.principal).through(state.names_behind(token)).possible_users();
+    authors.extend(state.provider_authors(token).into_iter().cloned());
+    authors.retain(|name| ![ROOT, FOUNDER].contains(&name.as_str()));
+    // As with a user's password, what the root token writes is tied to nobody.
+    if authors.is_empty() {
+        return stored.map(cleared);
+    }
+    if before == after {
+        return None;
+    }
+    let known = stored.filter(|known| known.undone.is_none() || has_tied_tokens(state, known, now));
+    let is_by_unrestricted =
+        (state.gives_root(token) || state.is_unrestricted(token)) && known.is_none_or(|known| known.is_by_unrestricted);
+    if is_by_unrestricted && is_initial_setup(state, &role, &token.principal) {
+        return stored.map(cleared);
+    }
+    let change = if after.is_some_and(|after| is_trusted(state, known, after)) {
+        ProviderChange { undone: Some(now), ..known?.clone() }
+    } else {
+        authors.extend(known.into_iter().flat_map(|known| &known.authors).cloned());
+        let (before, since) = known.map_or((before, now), |known| (known.before, known.since));
+        let authors = authors.into_iter().take(limits::HANDS_MAX).collect();
+        ProviderChange { role, authors, is_by_unrestricted, before, since, undone: None }
+    };
+    Some(recorded(PeopleEvent::ProviderChanged(Arc::new(change))))
+}
+
+/// Nothing requires approval yet, and at most the author has tried the role.
+fn is_initial_setup(state: &State, role: &Grantee, author: &PrincipalName) -> bool {
+    let logins = state.areas.people.profiles().map(|profile| &profile.principal);
+    let mut of_role = logins.filter(|login| Grantee::of_principal(login).as_ref() == Some(role));
+    !state.requires_approvals() && of_role.all(|login| state.is_same_person(author, login))
+}
+
+/// Whether the role had this provider before the change, or a role without an unconfirmed change has it.
+fn is_trusted(state: &State, known: Option<&ProviderChange>, provider: [u8; 32]) -> bool {
+    let has_it = |other: &Issuer| {
+        state.issuer_fingerprint(other, None) == provider
+            && state.unconfirmed_change(&Grantee::Issuer(other.name.clone())).is_none()
+    };
+    known.is_some_and(|known| known.before == Some(provider)) || roles_for_people(state).any(has_it)
+}
+
+fn has_tied_tokens(state: &State, change: &ProviderChange, now: Stamp) -> bool {
+    state.tokens().any(|token| token.is_valid_at(now) && state.provider_changes_behind(token).contains(&change))
+}
+
+fn roles_for_people(state: &State) -> impl Iterator<Item = &Issuer> {
+    state.identity.issuers().filter(|issuer| issuer.is_interactive() && has_logins(issuer))
+}
+
+/// The roles of a directory's groups and users only add policies.
+fn has_logins(issuer: &Issuer) -> bool {
+    !issuer.is_directory() || issuer.bound_claims.is_empty()
+}
+
+fn issuer<'a>(state: &'a State, role: &Grantee) -> Option<&'a Issuer> {
+    if let Grantee::Issuer(name) = role { state.identity.issuer(name) } else { None }
+}
+
+fn cleared(change: &ProviderChange) -> Event {
+    recorded(PeopleEvent::ProviderChangeCleared(change.role.clone()))
+}

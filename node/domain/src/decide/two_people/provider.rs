@@ -1,0 +1,94 @@
+//! The author of an unconfirmed change of an identity provider may be behind every login since.
+//!
+//! The tie belongs to tokens, not names: a session from before the change is independent, and can confirm it.
+
+use crate::areas::administration::Grantee;
+use crate::areas::people::ProviderChange;
+use crate::ids::PrincipalName;
+use crate::state::State;
+use crate::token::{Login, Token};
+use std::collections::BTreeSet;
+
+impl State {
+    /// The change to which the next login through this role is tied.
+    pub(crate) fn unconfirmed_change(&self, role: &Grantee) -> Option<&ProviderChange> {
+        self.areas.people.provider_change(role).filter(|change| change.undone.is_none())
+    }
+
+    /// The changes of all roles that have the provider of this one.
+    pub(crate) fn changes_of_provider(&self, role: &Grantee) -> Vec<&ProviderChange> {
+        let provider = self.provider_fingerprint(role);
+        self.areas.people.provider_changes().filter(|change| self.provider_fingerprint(&change.role) == provider).collect()
+    }
+
+    /// The changes that applied to the login from which a token derives.
+    pub(crate) fn provider_changes_behind(&self, token: &Token) -> Vec<&ProviderChange> {
+        let first = self.lineage(token).last().unwrap_or(token);
+        // An orphan token does not tell when its creator logged in.
+        let applied = |change: &&ProviderChange| {
+            change.since <= first.created
+                && change.undone.is_none_or(|undone| first.created < undone || self.outlives_resets(token))
+        };
+        let roles: BTreeSet<Grantee> = self.names_behind(token).into_iter().filter_map(Grantee::of_principal).collect();
+        roles.iter().filter_map(|role| self.areas.people.provider_change(role)).filter(applied).collect()
+    }
+
+    /// Who may have obtained this token by changing a provider.
+    pub(crate) fn provider_authors(&self, token: &Token) -> Vec<&PrincipalName> {
+        self.provider_changes_behind(token).into_iter().flat_map(|change| &change.authors).collect()
+    }
+
+    /// Why a provider ties the holder of `token` to another participant, to whose token `makers` led.
+    pub(super) fn why_tied_by_provider(&self, token: &Token, other: &PrincipalName, makers: &[PrincipalName]) -> Option<String> {
+        let is_author =
+            |change: &ProviderChange, name: &PrincipalName| change.authors.iter().any(|by| self.is_same_person(by, name));
+        let theirs = Grantee::of_principal(other).and_then(|role| self.unconfirmed_change(&role));
+        // An unrestricted author gains nothing with two logins, except in protected folders, which accept no unconfirmed approver.
+        let is_behind_both = |change: &ProviderChange| {
+            let users = self.person(other).through(makers).possible_users();
+            let mut behind = users.iter().chain(theirs.into_iter().flat_map(|theirs| &theirs.authors));
+            !change.is_by_unrestricted && behind.any(|name| is_author(change, name))
+        };
+        let own =
+            self.provider_changes_behind(token).into_iter().find(|change| is_author(change, other) || is_behind_both(change));
+        let change = own.or_else(|| theirs.filter(|change| is_author(change, &token.principal)))?;
+        Some(format!("you and {} count as one person, because {}", self.label(other), self.explain_provider_change(change)))
+    }
+
+    /// Who made the change, and how its tie ends.
+    pub(crate) fn explain_provider_change(&self, change: &ProviderChange) -> String {
+        let authors = change.authors.iter().map(|name| self.label(name)).collect::<Vec<_>>().join(" or ");
+        let role = if let Grantee::Issuer(name) = &change.role { name.to_string() } else { change.role.to_string() };
+        let advice = if change.undone.is_some() {
+            "That was undone: log in again".to_owned()
+        } else {
+            format!(
+                "Run `holdfast issuer confirm {role} --propose`, and ask an approver who logged in before that, or in another way"
+            )
+        };
+        format!("{authors} changed who can log in through {role}. {advice}")
+    }
+
+    /// What to tell an administrator who has configured the auth mount at this path.
+    #[must_use]
+    pub fn unconfirmed_provider_warning(&self, mount: &str) -> Option<String> {
+        let roles = self.identity.issuers().filter(|role| role.is_interactive());
+        let mut own =
+            roles.filter(|role| self.auth_mount(Login::Jwt, role.name.as_str()).is_some_and(|found| found.path == mount));
+        let change = own.find_map(|role| self.unconfirmed_change(&Grantee::Issuer(role.name.clone())))?;
+        let why = self.explain_provider_change(change);
+        self.requires_approvals().then(|| format!("new logins cannot approve protected changes, because {why}"))
+    }
+
+    /// Whether a folder, a break-glass profile or emergency rotations were set up to need a second person.
+    pub(crate) fn requires_approvals(&self) -> bool {
+        self.areas.changes.has_rules()
+            || self.areas.break_glass.profiles().next().is_some()
+            || self.rotation.homes().any(|(_, home)| home.approvals > 0)
+    }
+
+    /// Whether both are logins of one entity, or likely duplicates.
+    pub(crate) fn is_same_person(&self, one: &PrincipalName, other: &PrincipalName) -> bool {
+        self.areas.entities.all_logins_of(one).iter().any(|own| own == other || self.why_duplicates(own, other).is_some())
+    }
+}

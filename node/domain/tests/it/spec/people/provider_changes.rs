@@ -1,0 +1,99 @@
+//! A change of who can log in through a provider ties its author to those logins, until a second person confirms it.
+
+use super::*;
+use node_domain::areas::administration::{AdminRequest, Grantee, PolicyGrant};
+use node_domain::areas::changes::{Change, ChangesCommand};
+use node_domain::operation::APPROVALS_LEVEL;
+
+const OTHER: &str = "https://other.example.org";
+const TIED: &str = "ida changed who can log in through oidc.people";
+
+/// Everyone administers access, except `uma`, who approves one folder. She and `ida` have passwords.
+fn team() -> World {
+    let mut world = company().and(members::all_understand(APPROVALS_LEVEL));
+    world.establish_all([
+        put_policy("basic", vec![rule("identities policies approve", "*")]),
+        put_policy("reviewers", vec![rule("approve", "db/*")]),
+        create_user("ida", &["basic"]),
+        create_user("uma", &["reviewers"]),
+    ]);
+    world.and(logged_in("ida")).and(logged_in("uma"))
+}
+
+fn moved(world: World, url: &str) -> World {
+    world.and(by("ida", oidc_role("people", url))).and(done(sso("ana"))).and(done(sso("ben")))
+}
+
+fn propose(request: AdminRequest) -> Request {
+    let command = ChangesCommand::Propose { change: Change::Admin(request.into()), reason: String::new(), prepared: Vec::new() };
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Changes(command))))
+}
+
+fn propose_grant() -> Request {
+    propose(AdminRequest::Grant(PolicyGrant { to: Grantee::User(called("uma")), policies: vec![policy("db")], ttl_ms: 0 }))
+}
+
+fn propose_confirmation() -> Request {
+    propose(AdminRequest::ConfirmProvider { role: Grantee::Issuer(called("oidc.people")), description: String::new() })
+}
+
+fn on_newest(command: fn(u64) -> ChangesCommand) -> Request {
+    Box::new(move |world| {
+        let id = world.state.areas().changes.requests().last().unwrap().id;
+        Command::Area(Box::new(AreaCommand::Changes(command(id))))
+    })
+}
+
+fn approve() -> Request {
+    on_newest(|id| ChangesCommand::Approve { id })
+}
+
+fn assert_independent(world: &World) {
+    for (requester, approver) in [("ida", "ana"), ("ana", "ida"), ("ana", "ben")] {
+        world.clone().and(by(requester, propose_grant())).when(approver, approve()).then_is_done();
+    }
+}
+
+fn assert_refused(world: &World, approver: &'static str, why: &str) {
+    let asked = world.clone().when(approver, approve());
+    assert!(asked.rejection().to_string().contains(why), "{}", asked.rejection());
+}
+
+#[test]
+fn writing_a_role_again_or_adding_one_for_the_same_provider_ties_nobody() {
+    let world = moved(team(), PROVIDER);
+    assert_independent(&world);
+    let world =
+        world.and(setting("roles-elsewhere/oidc/more", &[("named_by", "email")])).and(by("ida", oidc_role("more", PROVIDER)));
+    assert_independent(&world.and(done(sso_as("ana", "more", stated("ana")))));
+}
+
+#[test]
+fn the_author_of_another_provider_cannot_act_alone() {
+    let world = moved(team(), OTHER);
+    for (requester, approver) in [("ida", "ana"), ("ana", "ida"), ("ana", "ben")] {
+        for request in [propose_grant(), propose_confirmation()] {
+            assert_refused(&world.clone().and(by(requester, request)), approver, TIED);
+        }
+    }
+}
+
+#[test]
+fn any_independent_approver_confirms_a_provider_as_it_was_proposed() {
+    let world = moved(team(), OTHER).and(by("ida", propose_confirmation()));
+    assert_refused(&world.clone().and(by("ida", oidc_role("people", "https://third.example.org"))), "uma", "propose it again");
+    let apply = on_newest(|id| ChangesCommand::Apply { id, prepared: Vec::new() });
+    assert_independent(&world.and(by("uma", approve())).and(by("ida", apply)));
+}
+
+#[test]
+fn undoing_the_change_ends_the_tie_for_later_requests() {
+    let world = moved(moved(team(), OTHER).and(by("ana", propose_grant())), PROVIDER);
+    assert_refused(&world, "ida", "cannot approve it");
+    assert_independent(&world);
+}
+
+#[test]
+fn an_administrator_approves_for_an_ldap_user() {
+    team().and(done(ldap("lea", &[], "lea@example.org"))).and(by("lea", propose_grant())).when("ida", approve()).then_is_done();
+}
