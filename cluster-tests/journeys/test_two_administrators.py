@@ -1,0 +1,100 @@
+"""Two administrators who are also developers run a company for a year, with the starter policies and without root."""
+
+import secrets
+
+import pytest
+from conftest import require
+from testkit import Company, Person
+from testkit.company import set_up
+from testkit.company.api import Api
+
+DENIED = 4
+BOTH = ["admins", "engineering"]
+PEOPLE = [*(Person(name, "oidc", BOTH) for name in ("ines", "omar", "nia")), Person("dina", "oidc", ["engineering"])]
+
+
+@pytest.fixture
+def firm(tmp_path):
+    """The installer's administrator connects the provider, and hands over to ines and omar."""
+    require(Company.missing())
+    with Company(people=PEOPLE, groups={}, sso=False, home=tmp_path, prepare=lambda it: it.cluster.run("policy", "init")) as firm:
+        firm.login("ada")
+        set_up.configure_sso(firm, api(firm, "ada"))
+        firm.sh(
+            "ada",
+            """holdfast group put admins --policy administrator --alias admins --mount oidc
+            holdfast group put engineering --policy developer --alias engineering --mount oidc""",
+        )
+        firm.login("ines", "omar", "dina")
+        firm.sh(
+            "ines",
+            """holdfast user disable ada --yes
+            holdfast put production:payments/key --generate 32
+            holdfast change require production:payments/ --yes
+            holdfast policy put outage --allow 'production:payments/*:read'""",
+        )
+        name_approvers(firm, "ines", "omar")
+        yield firm
+
+
+def api(firm, who):
+    token = firm.sh(who, f"{firm.login_command(who)} --out api.token > /dev/null; cat api.token; rm api.token")
+    return Api(firm.url, firm.ca_file, token.strip())
+
+
+def configure_provider(firm, caller, **more):
+    client = {"oidc_client_id": firm.provider.client_id, "oidc_client_secret": firm.provider.client_secret}
+    config = {"oidc_discovery_url": firm.provider.url, "default_role": "people", **client, **more}
+    return caller.call("POST", "/v1/auth/oidc/config", config)
+
+
+def name_approvers(firm, one, other):
+    people = f"--requester dina@example.org --approver {one}@example.org,{other}@example.org"
+    firm.sh(one, f"holdfast break-glass profile put outage --policy outage {people} --yes")
+
+
+def approved(firm, requester, command, approver):
+    change = firm.json(requester, f"holdfast {command} --propose --yes")["id"]
+    firm.sh(approver, f"holdfast change approve {change} --yes")
+    firm.sh(requester, f"holdfast change apply {change} --yes")
+
+
+def assert_approvals_work(firm, one="ines", other="omar"):
+    approved(firm, one, "put production:payments/key --generate 32", other)
+    grant = firm.json(other, "holdfast policy grant outage --duration 1h --propose")["id"]
+    firm.sh(other, f"holdfast change approve {grant} --yes", DENIED)
+    drill = firm.json("dina", "holdfast break-glass drill outage")["id"]
+    firm.sh(one, f"holdfast change approve {grant} --yes; holdfast break-glass approve {drill}")
+    firm.sh(other, f"holdfast change cancel {grant} --yes; holdfast break-glass approve {drill}")
+    firm.sh("dina", f"holdfast break-glass activate {drill}")
+
+
+def test_two_administrators_go_through_a_year(firm):
+    # The provider knows one client secret, so the second renewal returns to it.
+    omar = api(firm, "omar")
+    configure_provider(firm, omar, oidc_client_secret=secrets.token_urlsafe(24))
+    configure_provider(firm, omar)
+    firm.login("ines", "omar", "dina")
+    assert_approvals_work(firm)
+
+    approved(firm, "ines", "policy update developer --add-allow 'staging:reports/*:read'", "omar")
+    assert_approvals_work(firm)
+
+    firm.sh("omar", "holdfast policy put never-offline --deny '*:offline-cache:read'")
+    approved(firm, "omar", "group update engineering --add-policy never-offline", "ines")
+    assert_approvals_work(firm)
+    approved(firm, "ines", "group update engineering --remove-policy never-offline", "omar")
+    assert_approvals_work(firm)
+
+    # Another CA could be omar's own. Only a session from before the change can say that it is not.
+    answer = configure_provider(firm, omar, oidc_discovery_ca_pem=firm.ca_file.read_text())
+    assert "issuer confirm oidc.people" in str(answer["warnings"])
+    firm.login("nia")
+    change = firm.json("omar", "holdfast issuer confirm oidc.people --propose")["id"]
+    firm.sh("nia", f"holdfast change approve {change} --yes", DENIED)
+    firm.sh("ines", f"holdfast change approve {change} --yes; holdfast change apply {change} --yes")
+
+    name_approvers(firm, "ines", "nia")
+    firm.sh("ines", "holdfast offboard omar@example.org --revoke --yes")
+    assert_approvals_work(firm, "ines", "nia")
+    assert "can log in" not in firm.sh("nia", "holdfast alert list -o json")
