@@ -85,6 +85,8 @@ pub struct State {
     pub(crate) families: HashMap<Accessor, OrdSet<Accessor>>,
     /// Invariant: the tokens that came of logins, by principal, and no principal without any; follows from `tokens`.
     pub(crate) logins: OrdMap<PrincipalName, OrdSet<Accessor>>,
+    /// Invariant: as `logins`, for all other tokens.
+    pub(crate) issued: OrdMap<PrincipalName, OrdSet<Accessor>>,
     pub(crate) policies: OrdMap<PolicyName, Arc<Policy>>,
     pub(crate) roles: OrdMap<RoleName, Arc<Role>>,
     /// The record that changed a policy or role last: which rules were in force.
@@ -227,6 +229,7 @@ impl State {
             ends: OrdSet::new(),
             families: HashMap::new(),
             logins: OrdMap::new(),
+            issued: OrdMap::new(),
             policies: OrdMap::new(),
             roles: OrdMap::new(),
             policies_changed: Revision(0),

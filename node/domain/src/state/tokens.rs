@@ -16,6 +16,12 @@ impl State {
         self.accessors.values().filter_map(|hash| self.tokens.get(hash)).map(|token| &**token)
     }
 
+    /// The live tokens of one principal, those of logins first.
+    pub(crate) fn tokens_of<'a>(&'a self, principal: &PrincipalName) -> impl Iterator<Item = &'a Token> + use<'a> {
+        let accessors = self.logins.get(principal).into_iter().chain(self.issued.get(principal)).flatten();
+        accessors.filter_map(move |accessor| self.token_by_accessor(accessor))
+    }
+
     /// The token with this accessor.
     #[must_use]
     pub fn token_by_accessor(&self, accessor: &Accessor) -> Option<&Token> {
@@ -89,9 +95,8 @@ impl State {
         if let Some(parent) = token.terms.parent {
             self.families.entry(parent).or_default().insert(token.accessor);
         }
-        if token.login.is_of_its_own() {
-            self.logins.entry(token.principal.clone()).or_default().insert(token.accessor);
-        }
+        let index = if token.login.is_of_its_own() { &mut self.logins } else { &mut self.issued };
+        index.entry(token.principal.clone()).or_default().insert(token.accessor);
         self.tokens.insert(token.hash, token)
     }
 
@@ -101,10 +106,11 @@ impl State {
         if let Some(end) = token.expires {
             self.ends.remove(&(end, token.accessor));
         }
-        if let Some(theirs) = self.logins.get_mut(&token.principal) {
+        let index = if token.login.is_of_its_own() { &mut self.logins } else { &mut self.issued };
+        if let Some(theirs) = index.get_mut(&token.principal) {
             theirs.remove(accessor);
             if theirs.is_empty() {
-                self.logins.remove(&token.principal);
+                index.remove(&token.principal);
             }
         }
         if let Some(parent) = token.terms.parent
