@@ -67,11 +67,10 @@ impl State {
 }
 
 impl<'a> Person<'a> {
-    /// Also considers every valid token in this name. That looks at all tokens.
+    /// Also considers every valid token in this name.
     pub(crate) fn with_tokens(self, now: Stamp) -> Person<'a> {
         let (state, name) = (self.state, self.name);
-        let tokens: Vec<&'a Token> =
-            state.tokens().filter(|token| token.principal == *name && state.is_good_at(token, now)).collect();
+        let tokens: Vec<&'a Token> = state.tokens_of(name).filter(|token| state.is_good_at(token, now)).collect();
         let person = if tokens.iter().any(|token| state.outlives_resets(token)) { self.since(Stamp(0)) } else { self };
         person.through(tokens.into_iter().flat_map(|token| state.names_behind(token)))
     }
