@@ -7,6 +7,7 @@ pub(crate) mod concurrent_edits;
 mod conditional;
 mod describe;
 pub(crate) mod disclosure;
+mod eligibility;
 mod environment_deletion;
 mod founding;
 pub(crate) mod guard;
@@ -33,6 +34,7 @@ mod vault_settings;
 
 pub use areas::posture::start_at_level;
 pub use disclosure::{Clearance, Purpose, Readable};
+pub use eligibility::{Approvers, Headcount};
 pub use founding::FOUNDER;
 pub use guard::Approvals;
 pub use guard::notice::alert;

@@ -10,6 +10,10 @@ pub const CHANGE_REQUESTS_MAX: usize = 256;
 pub const OWN_CHANGE_REQUESTS_MAX: usize = 16;
 /// Most approvals of one request, including those that have lapsed.
 pub const CHANGE_APPROVERS_MAX: usize = 32;
+/// Most possible approvers that are listed for a request or a rule.
+pub const LISTED_APPROVERS_MAX: usize = 50;
+/// Most kinds of tokens, addresses and times of day that are tried for one possible approver.
+pub const APPROVER_TRIALS_MAX: usize = 8;
 /// Most bytes of paths, metadata and field names in one request.
 pub const CHANGE_DESCRIPTION_BYTES_MAX: usize = 256 << 10;
 /// With this many bytes of pending values, which every node keeps in memory, no more are accepted.

@@ -46,7 +46,7 @@ impl Rule {
     }
 
     /// Whether the rule is about `capability` there, on some subject.
-    pub(super) fn is_of(&self, capability: Capability, environment: Option<&EnvironmentName>) -> bool {
+    pub(crate) fn is_of(&self, capability: Capability, environment: Option<&EnvironmentName>) -> bool {
         self.capabilities.effective().has(capability) && (self.environment.is_none() || self.environment.as_ref() == environment)
     }
 

@@ -112,7 +112,7 @@ impl State {
         approved_by: &'a [PrincipalName],
         now: Stamp,
     ) -> Approvals<'a> {
-        self.count_people(asked_by, approved_by, now, |who| self.could(who, Capability::Approve, place, now))
+        self.count_people(asked_by, approved_by, now, |who| self.could_approve(who, place, now))
     }
 
     /// Each person counts once, and the one who asked does not count, whatever names they log in by. That two names belong to one person can
@@ -138,8 +138,7 @@ impl State {
         Approvals { counting, lapsed }
     }
 
-    /// Whether a principal could use `capability` on all these paths, by its next login or by a token that it has. If no login allows it, this
-    /// looks at all tokens. That is slow, but asked seldom.
+    /// Whether a principal could use `capability` on all these paths, by its next login or by a token that it has.
     #[must_use]
     pub fn could(
         &self,
@@ -151,6 +150,6 @@ impl State {
         let by_login = next_login(&self.identity, who)
             .is_some_and(|grants| paths.iter().all(|path| self.login_could((who, grants), capability, Some(environment), path)));
         let by_token = |token: &Token| paths.iter().all(|path| self.token_could(token, capability, Some(environment), path));
-        by_login || self.tokens().any(|token| token.principal == *who && self.is_good_at(token, now) && by_token(token))
+        by_login || self.tokens_of(who).any(|token| self.is_good_at(token, now) && by_token(token))
     }
 }

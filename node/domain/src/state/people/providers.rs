@@ -47,6 +47,16 @@ impl State {
         self.areas.people.role(&issuer.name).is_some_and(|history| history.proves_mfa)
     }
 
+    /// Whether a user has enrolled a second factor, or a person's last login through a provider proved one. `None` if none is recorded.
+    #[must_use]
+    pub fn has_second_factor(&self, principal: &PrincipalName) -> Option<bool> {
+        match self.identity.login_source(principal)? {
+            LoginSource::User(user) => Some(user.totp.is_some()),
+            LoginSource::Issuer(issuer) if self.proves_mfa(issuer) => Some(self.areas.people.profile(principal)?.attributes.mfa),
+            _ => Some(false),
+        }
+    }
+
     /// Whether a login at the provider of a group alias can have a second factor. `provider` is the alias's `mount`.
     #[must_use]
     pub fn provider_proves_mfa(&self, provider: &str) -> bool {

@@ -1,14 +1,14 @@
 //! What a caller is shown of rules and requests. The actions come from the checks that decide them, so the two cannot drift apart.
 
-use super::{kinds, requests, rules};
+use super::{approvers, kinds, requests, rules};
 use crate::areas::changes::{ChangeRequest, ChangeRule};
-use crate::decide::two_people::logins;
+use crate::decide::eligibility::{Approvers, Headcount, approving_rules, is_root_token};
 use crate::decide::{Approvals, Context, Desk};
 use crate::ids::{PrincipalName, Stamp};
-use crate::policy::{Asking, Capability};
+use crate::limits;
+use crate::policy::{Asking, Capability, Grants};
 use crate::rejection::Rejection;
 use crate::state::State;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl State {
@@ -78,24 +78,64 @@ impl State {
             || self.judge(asking, Audit, None, "").is_allowed()
     }
 
-    /// Whether enough users, machines and token holders other than root could approve changes in the whole folder.
+    /// Who could still approve a request. For several requests, use [`State::approvers`].
+    #[must_use]
+    pub fn change_approvers(&self, request: &ChangeRequest, now: Stamp) -> Vec<PrincipalName> {
+        if request.is_open(now) { self.approvers(now).of_change(request).into_iter().cloned().collect() } else { Vec::new() }
+    }
+
+    /// Who could approve changes in the whole folder of a rule. For several rules, use [`State::approvers`].
+    #[must_use]
+    pub fn rule_approvers(&self, rule: &ChangeRule, now: Stamp) -> Vec<PrincipalName> {
+        self.approvers(now).of_rule(rule).into_iter().cloned().collect()
+    }
+
+    /// Whether enough different people could approve changes in the whole folder.
     #[must_use]
     pub fn has_enough_approvers(&self, rule: &ChangeRule, now: Stamp) -> bool {
-        let (environment, path) = (Some(&rule.environment), rules::any_path(rule));
-        let by_login = logins(&self.identity)
-            .filter(|(name, grants)| self.login_could((name, *grants), Capability::Approve, environment, &path));
-        let valid = self.tokens().filter(|token| self.is_good_at(token, now) && !self.gives_root(token));
-        let by_token = valid.filter(|token| self.token_could(token, Capability::Approve, environment, &path));
-        let names: BTreeSet<PrincipalName> =
-            by_login.map(|(name, _)| name).chain(by_token.map(|token| token.principal.clone())).collect();
-        // An approver cannot approve their own changes.
-        let one_writes =
-            names.iter().any(|name| self.could(name, Capability::Update, (&rule.environment, [path.as_str()].as_slice()), now));
-        names.len() >= rule.approvals as usize + usize::from(one_writes)
+        self.approvers(now).headcount(rule).is_enough()
     }
 
     fn as_caller<T>(&self, asking: &Asking<'_>, check: impl FnOnce(&Desk<'_>) -> T) -> T {
         let context = Context { address: asking.address, clock: asking.clock, ..Context::at(asking.now) };
         check(&Desk { state: self, context: &context, token: &Arc::new(asking.token.clone()) })
+    }
+}
+
+impl Approvers<'_> {
+    /// Whose approval of a request would succeed: at most `LISTED_APPROVERS_MAX`.
+    #[must_use]
+    pub fn of_change(&self, request: &ChangeRequest) -> Vec<&PrincipalName> {
+        if !request.is_open(self.now) || kinds::check_fresh(self.state, &request.change).is_err() {
+            return Vec::new();
+        }
+        let environment = request.change.environment();
+        let is_relevant = |grants: &Grants| approving_rules(grants).any(|rule| rule.is_of(Capability::Approve, environment));
+        self.passing(is_relevant, |desk| requests::approve(desk, request).is_ok(), limits::LISTED_APPROVERS_MAX)
+    }
+
+    /// Who can approve an unrelated person's changes in the whole folder, without a root token: at most `LISTED_APPROVERS_MAX`.
+    #[must_use]
+    pub fn of_rule(&self, rule: &ChangeRule) -> Vec<&PrincipalName> {
+        let (environment, path) = (Some(&rule.environment), rules::any_path(rule));
+        let is_relevant =
+            |grants: &Grants| approving_rules(grants).any(|own| own.is_about(Capability::Approve, environment, &path));
+        let check = |desk: &Desk<'_>| {
+            !is_root_token(desk)
+                && desk.state.authorize(&desk.asking(), Capability::Approve, environment, path.as_str()).is_ok()
+                && approvers::why_unconfirmed(desk).is_none()
+        };
+        self.passing(is_relevant, check, limits::LISTED_APPROVERS_MAX)
+    }
+
+    /// How many different people those are.
+    #[must_use]
+    pub fn headcount(&self, rule: &ChangeRule) -> Headcount {
+        let (approvals, path) = (rule.approvals as usize, rules::any_path(rule));
+        let (people, _) = self.state.different_people(self.of_rule(rule), approvals + 1);
+        let one_writes = people
+            .iter()
+            .any(|name| self.state.could(name, Capability::Update, (&rule.environment, [path.as_str()].as_slice()), self.now));
+        Headcount { people: people.len(), needed: approvals + usize::from(one_writes) }
     }
 }
