@@ -76,7 +76,7 @@ pub(super) fn permit(desk: &Desk<'_>, capability: Capability, rule: &ChangeRule)
 }
 
 pub(super) fn could_approve(state: &State, rule: &ChangeRule, who: &PrincipalName, now: Stamp) -> bool {
-    state.could(who, Capability::Approve, (&rule.environment, [any_path(rule).as_str()].as_slice()), now)
+    state.could_approve(who, (&rule.environment, [any_path(rule).as_str()].as_slice()), now)
 }
 
 /// Stands for the whole folder: no secret has this name, so only a wildcard matches it.
