@@ -32,10 +32,11 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, incident: &Inc
     let (profile, grant, review) = (&request.profile, incident.grant.as_ref(), incident.review.as_ref());
     let (closure, valid) = (state.break_glass_closure(incident, now), state.valid_approvals(incident, now));
     let approvers = match (&closure, grant) {
-        (None, None) => state.eligible_approvers(profile, &request.requester),
+        (None, None) => state.eligible_approvers(incident, now),
         _ => profile.approvers.iter().map(|approver| &approver.name).filter(|name| **name != request.requester).collect(),
     };
-    let signer = asking.map(|asking| &asking.token.principal).filter(|who| approvers.contains(who));
+    let signer =
+        asking.map(|asking| &asking.token.principal).filter(|who| **who != request.requester && profile.approver(who).is_some());
     let actions = asking.map(|asking| state.break_glass_actions(asking, incident)).unwrap_or_default();
     let shown = v1::BreakGlassRequest {
         id: request.id,

@@ -2,7 +2,7 @@
 
 use super::{alerts, check_status, cleanup, one_line, people, readiness, stepped};
 use crate::areas::break_glass::{Approval, Approver, Ending, Incident, Signature, Status, Step};
-use crate::decide::{Answer, Decided, Desk};
+use crate::decide::{Answer, Approvers, Decided, Desk};
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{PrincipalName, Stamp};
 use crate::rejection::Rejection;
@@ -29,6 +29,16 @@ impl State {
             }
         }
         valid
+    }
+
+    /// Who has validly approved a request that is waiting, or could.
+    #[must_use]
+    pub fn eligible_approvers<'a>(&self, incident: &'a Incident, now: Stamp) -> Vec<&'a PrincipalName> {
+        let named = incident.request.profile.approvers.iter().map(|approver| &approver.name);
+        let approvers = Approvers::among(self, named.clone(), now, |_| true);
+        let able = approvers.passing(|_| true, |desk| check_approve(desk, incident).is_ok(), usize::MAX);
+        let valid = self.valid_approvals(incident, now);
+        named.filter(|name| valid.contains(name) || able.contains(name)).collect()
     }
 }
 

@@ -1,12 +1,10 @@
 //! Whether a profile would work today: who is still there, and who could approve for whom.
 
 use crate::areas::break_glass::{Approver, Profile, Requester};
-use crate::decide::two_people::Person;
 use crate::identity::{LoginSource, user_principal};
 use crate::ids::PrincipalName;
 use crate::rejection::Rejection;
 use crate::state::{NameMatch, State};
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 impl State {
@@ -38,15 +36,27 @@ impl State {
                 warnings.extend(stuck.map(|rejection| rejection.to_string()));
             }
         }
+        warnings.extend(unproven_factors(self, profile));
         warnings
     }
+}
 
-    /// The approvers of a profile who could approve a request of this person.
-    #[must_use]
-    pub fn eligible_approvers<'a>(&self, profile: &'a Profile, requester: &PrincipalName) -> Vec<&'a PrincipalName> {
-        let eligible = |approver: &&Approver| why_ineligible(self, profile, approver, Some(requester)).is_none();
-        profile.approvers.iter().filter(eligible).map(|approver| &approver.name).collect()
+/// The people whom the profile needs, and whose provider could prove a second factor but did not at their last login. This never refuses a
+/// request: their next login may prove one.
+fn unproven_factors(state: &State, profile: &Profile) -> Vec<String> {
+    if !profile.require_mfa {
+        return Vec::new();
     }
+    let is_unproven =
+        |name: &PrincipalName| state.has_second_factor(name) == Some(false) && why_no_second_factor(state, name).is_none();
+    let (mut proven, mut needed) = (profile.clone(), requesters(state, profile));
+    proven.approvers.retain(|approver| !is_unproven(&approver.name));
+    if needed.iter().map(Some).chain([None]).any(|requester| check_threshold(state, &proven, requester).is_err()) {
+        needed.extend(profile.approvers.iter().map(|approver| approver.name.clone()));
+    }
+    needed.retain(is_unproven);
+    let advice = "check that the provider sends the role's mfa_claims";
+    needed.iter().map(|name| format!("the last login of {} proved no second factor: {advice}", state.label(name))).collect()
 }
 
 /// Whether the person whom the profile names can still log in. A user who was created again under the same name is someone else,
@@ -74,18 +84,8 @@ pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Optio
             None => candidates.push(&approver.name),
         }
     }
-    // Users before their creators: an administrator excludes everyone whom they created, but those people do not exclude each other.
-    candidates.sort_by_cached_key(|name| Reverse(state.hands_of_login(name).len()));
-    let mut people: Vec<Person<'_>> = Vec::new();
-    for name in candidates {
-        let person = state.person(name);
-        match people.iter().find_map(|other| Some((other.name, person.why_same(other)?))) {
-            Some((other, why)) => {
-                reasons.push(format!("{} and {} count as one person, because {why}", state.label(name), state.label(other)))
-            }
-            None => people.push(person),
-        }
-    }
+    let (people, ties) = state.different_people(candidates, profile.approvals as usize);
+    reasons.extend(ties);
     if people.len() >= profile.approvals as usize {
         return Ok(());
     }

@@ -86,6 +86,20 @@ fn a_profile_that_requires_a_second_factor_needs_approvers_who_can_prove_one() {
 }
 
 #[test]
+fn a_profile_warns_until_logins_prove_a_second_factor_but_accepts_requests() {
+    let warnings = |world: &World| world.state.break_glass_warnings(world.state.areas().break_glass.profiles().next().unwrap());
+    let proves = |who: &'static str| done(sso_as(who, "people", Attributes { mfa: true, ..stated(who) }));
+    let strict = Profile { require_mfa: true, ..profile_of(ANA, &[BEN, CAT, "jwt/oidc.people/00udan"]) };
+    let world = team().and(with_mfa_claims()).and(done(sso("dan"))).and(done(put_profile(strict)));
+    assert_eq!(warnings(&world).iter().filter(|warning| warning.contains("proved no second factor")).count(), 4);
+    let world =
+        world.and(proves("ana")).and(by("ana", request())).and(proves("ben")).and(proves("cat")).and(by("ben", approve()));
+    assert_eq!(warnings(&world), Vec::<String>::new());
+    let incident = world.state.areas().break_glass.incidents().next_back().unwrap();
+    assert_eq!(world.state.eligible_approvers(incident, world.now), [&principal(BEN), &principal(CAT)]);
+}
+
+#[test]
 fn a_profile_says_which_providers_it_cannot_do_without() {
     let world = ["uma", "val", "wes"].into_iter().fold(team(), |world, who| world.and(done(create_user(who, &["basic"]))));
     for (requester, approvers, needed) in [
