@@ -20,7 +20,8 @@ impl State {
 
     /// Whether the token has every capability everywhere, without conditions. No policy but `root` could give its holder more, so they
     /// gain nothing by granting or editing one.
-    pub(crate) fn is_unrestricted(&self, token: &Token) -> bool {
+    #[must_use]
+    pub fn is_unrestricted(&self, token: &Token) -> bool {
         let names = [token.policies.clone(), self.policies_by_entity(token)].concat();
         let policies = || self.policies_of(&names, &token.roles);
         let rules = policies().filter(|policy| !self.holds_temporarily(token, policy.name())).flat_map(PolicyView::native_rules);
