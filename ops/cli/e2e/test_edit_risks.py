@@ -68,3 +68,27 @@ class Risks(Case):
         unnamed = self.json("holdfast --token-file author policy delete fence --dry-run")["edits"][0]
         self.assertEqual([change["identities"] for change in unnamed["access"]], ["3 identities"])
         self.assertIn("no administrator remains", self.attempt("holdfast offboard ada --revoke --yes").stderr)
+
+    def test_restricting_all_administrators_or_losing_the_approvers_of_a_folder(self):
+        self.sh(
+            """set -e; echo 0123456789abcdef > password; holdfast policy init
+            holdfast policy put fence --deny '*:offline-cache:read'; holdfast policy put approver --allow 'staging:pay/*:approve'
+            for name in ada omar; do
+                holdfast user create $name --policy administrator --password-file password
+                holdfast entity put $name; holdfast entity link $name $name
+            done
+            holdfast group put staff --member ada --member omar
+            for name in ben cat; do holdfast user create $name --policy approver --password-file password; done
+            holdfast change require staging:pay/ --approvals 2
+            holdfast token create brief --policy root --orphan --ttl 1h --out brief"""
+        )
+        self.check(None, "token revoke --self")
+        self.sh("holdfast token revoke --self")
+        self.variables["HOLDFAST_TOKEN"] = self.read("brief").strip()
+        self.check(None, "user update ada --add-policy fence", "user disable omar", "user disable ben")
+        self.check(
+            "every administrator becomes restricted",
+            *("group update staff --add-policy fence", "policy update administrator --remove-allow '*:*:destroy'"),
+        )
+        self.check("too few approvers remain for changes of access", "policy update administrator --add-deny '*:*:approve'")
+        self.check("too few approvers remain for changes in staging:pay/", "policy delete approver")

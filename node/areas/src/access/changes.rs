@@ -10,7 +10,7 @@ use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Identities that one line names, and groups of them in one report. The others are counted.
-const NAMES_MAX: usize = 10;
+pub(super) const NAMES_MAX: usize = 10;
 const GROUPS_MAX: usize = 100;
 /// Comparing more tokens could delay a revocation until it times out.
 const TOKENS_MAX: usize = 20_000;

@@ -1,18 +1,41 @@
 //! Whether an administrator and enough approvers remain after an edit.
 
-use super::changes::{Holders, names};
+use super::changes::{Holders, NAMES_MAX, names};
 use super::holders::{self, Holder, Source};
 use super::permissions::Permission;
+use super::rules;
 use node_domain::State;
 use node_domain::areas::break_glass::profile_path;
-use node_domain::ids::EnvironmentName;
-use node_domain::policy::Capability;
+use node_domain::decide::Approvers;
+use node_domain::ids::PrincipalName;
+use node_domain::policy::{Asking, Capability, Conditions};
 use node_services::request::Transition;
 use proto::v1;
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 const NO_ADMINISTRATOR: &str = "no administrator remains: nobody can manage policies and identities, and a new root token needs the \
                                 seal (`holdfast operator root`)";
+const ALL_RESTRICTED: &str = "every administrator becomes restricted: none can undo this alone, and granting policies or changing logins \
+                              may need an approval";
+const NO_SECOND_ADMINISTRATOR: &str =
+    "too few approvers remain for changes of access: they need two administrators who have `approve`";
+
+/// The state before or after the edit. Most edits never ask for its approvers.
+struct Side<'a> {
+    state: &'a State,
+    approvers: OnceCell<Approvers<'a>>,
+}
+
+impl<'a> Side<'a> {
+    fn approvers(&self) -> &Approvers<'a> {
+        self.approvers.get_or_init(|| self.state.approvers(self.state.stamp()))
+    }
+
+    fn count_people(&self, names: &[&PrincipalName], enough: usize) -> usize {
+        self.state.different_people(names.to_vec(), enough).0.len()
+    }
+}
 
 pub(super) fn report(
     transition: &Transition,
@@ -32,11 +55,10 @@ pub(super) fn report(
         }
         _ => {}
     }
-    let mut approvers = Approvers::new();
-    for environment in transition.after().environments().map(|environment| &environment.about.name) {
-        find_approvers(transition, (before, after), environment, lost, &mut approvers);
-    }
-    for ((are_too_few, who), paths) in approvers {
+    let sides = [transition.before(), transition.after()].map(|state| Side { state, approvers: OnceCell::new() });
+    report.risks.extend(administration_risks(&sides, before, &known).into_iter().map(str::to_owned));
+    report.risks.extend(folder_risk(transition, &sides));
+    for ((are_too_few, who), paths) in path_approvers(transition, &sides, after, lost) {
         match are_too_few {
             true => report.risks.push(format!("too few approvers remain for {}: {who}", paths.join(", "))),
             false => report.remaining.push(format!("approvers for {}: {who}", paths.join(", "))),
@@ -47,7 +69,13 @@ pub(super) fn report(
 
 /// It can give any access to someone, and does not expire.
 fn is_administrator(holder: &Holder<'_>) -> bool {
-    let can = |capability| holder.state.token_could(&holder.token, capability, None, "");
+    let (state, token) = (holder.state, &holder.token);
+    let mfa = match holder.source {
+        Source::User(_) | Source::Alias(_) if !is_group(holder) => state.has_second_factor(&token.principal),
+        _ => holder.has_mfa(),
+    };
+    let applies = |deny: bool, when: &Conditions| if deny { when.is_empty() } else { !when.mfa || mfa != Some(false) };
+    let can = |capability| state.judge_assuming(&Asking::at(token, state.stamp()), (capability, None, ""), applies).is_allowed();
     can_log_in(holder) && can(Capability::Policies) && (can(Capability::Identities) || can(Capability::Tokens))
 }
 
@@ -66,44 +94,82 @@ fn can_log_in(holder: &Holder<'_>) -> bool {
     }
 }
 
-/// Paths, by whether their approvers have become too few, and who they are.
-type Approvers = BTreeMap<(bool, String), Vec<String>>;
-
-fn find_approvers(
-    transition: &Transition,
-    (before, after): (&Holders<'_>, &Holders<'_>),
-    environment: &EnvironmentName,
-    lost: &BTreeSet<Permission>,
-    found: &mut Approvers,
-) {
-    let required =
-        |state: &State| state.guard().settings.of(environment).approvals.max(state.rotation().of(environment).approvals);
-    let (was_required, required) = (required(transition.before()) as usize, required(transition.after()) as usize);
-    let word = Capability::Approve.word();
-    let affected =
-        lost.iter().filter(|lost| lost.environment == environment.as_str() && (lost.allows(word) || lost.capability == word));
-    let mut paths: BTreeSet<&str> = affected.filter(|_| required > 0).map(|lost| lost.path.as_str()).collect();
-    paths.extend((required > was_required).then_some("*"));
-    for path in paths {
-        let (old, new) = (approvers(before, environment, path), approvers(after, environment, path));
-        let who = if new.is_empty() { "nobody".to_owned() } else { names(transition, &new) };
-        let are_too_few = count_people(&new) < required && count_people(&new) + was_required < count_people(&old) + required;
-        found.entry((are_too_few, format!("{who} ({required} required)"))).or_default().push(format!("{environment}:{path}"));
+/// What the remaining administrators can no longer do, alone or together.
+fn administration_risks([old, new]: &[Side<'_>; 2], before: &Holders<'_>, remaining: &[&Holder<'_>]) -> Vec<&'static str> {
+    let is_unrestricted = |holder: &&Holder<'_>| holder.state.is_unrestricted(&holder.token);
+    if remaining.is_empty() || remaining.iter().any(is_unrestricted) {
+        return Vec::new();
     }
+    // Revoking the root token is part of every setup.
+    let is_root_token = |holder: &Holder<'_>| holder.is_root() && matches!(holder.source, Source::Token(_));
+    let former: Vec<_> =
+        before.values().filter(|holder| !is_group(holder) && !is_root_token(holder) && is_administrator(holder)).collect();
+    let is_denied = |holder: &&Holder<'_>| rules::of_holder(holder).into_iter().any(|rule| rule.deny);
+    let are_restricted = former.iter().any(is_unrestricted) || (remaining.iter().all(is_denied) && !former.iter().all(is_denied));
+    let count = |side: &Side<'_>| side.count_people(&side.approvers().of_administration(), 2);
+    let left = count(new);
+    let are_too_few = left < 2 && (are_restricted || left < count(old));
+    are_restricted.then_some(ALL_RESTRICTED).into_iter().chain(are_too_few.then_some(NO_SECOND_ADMINISTRATOR)).collect()
 }
 
-fn approvers<'a, 'state>(holders: &'a Holders<'state>, environment: &EnvironmentName, pattern: &str) -> Vec<&'a Holder<'state>> {
-    let path = pattern.replace(['*', '+'], "any");
-    let can_approve =
-        |holder: &Holder<'_>| holder.state.token_could(&holder.token, Capability::Approve, Some(environment), &path);
-    holders.values().filter(|holder| !is_group(holder) && can_log_in(holder) && can_approve(holder)).collect()
+/// Names the protected folders that lose an approver whom they need.
+fn folder_risk(transition: &Transition, [old, new]: &[Side<'_>; 2]) -> Option<String> {
+    let affected = new.state.areas().changes.rules().filter(|rule| {
+        let left = new.approvers().headcount(rule);
+        !left.is_enough() && left.people < old.approvers().headcount(rule).people
+    });
+    let places: Vec<String> = affected.map(|rule| rule.place()).take(NAMES_MAX + 1).collect();
+    let may_see = transition.caller_may(Capability::Audit, "") || transition.caller_may(Capability::Governance, "");
+    let shown = match places.len() {
+        0 => return None,
+        _ if !may_see => "a protected folder".to_owned(),
+        count if count > NAMES_MAX => format!("{} and more", places[..NAMES_MAX].join(", ")),
+        _ => places.join(", "),
+    };
+    Some(format!("too few approvers remain for changes in {shown}"))
 }
 
-/// The logins of one entity are one person.
-fn count_people(holders: &[&Holder<'_>]) -> usize {
-    let people =
-        holders.iter().map(|holder| holder.state.entity_of(&holder.token).map(|(entry, _)| entry.id.0).ok_or(&holder.name));
-    people.collect::<BTreeSet<_>>().len()
+/// The affected paths of environments that require approvals, by whether their approvers have become too few, and who they are.
+fn path_approvers(
+    transition: &Transition,
+    [old, new]: &[Side<'_>; 2],
+    after: &Holders<'_>,
+    lost: &BTreeSet<Permission>,
+) -> BTreeMap<(bool, String), Vec<String>> {
+    let (mut found, word) = (BTreeMap::<_, Vec<String>>::new(), Capability::Approve.word());
+    for environment in new.state.environments().map(|environment| &environment.about.name) {
+        let required =
+            |state: &State| state.guard().settings.of(environment).approvals.max(state.rotation().of(environment).approvals);
+        let (was_required, required) = (required(old.state) as usize, required(new.state) as usize);
+        let affected =
+            lost.iter().filter(|lost| lost.environment == environment.as_str() && (lost.allows(word) || lost.capability == word));
+        let mut patterns: BTreeSet<&str> = affected.filter(|_| required > 0).map(|lost| lost.path.as_str()).collect();
+        patterns.extend((required > was_required).then_some("*"));
+        for pattern in patterns {
+            let path = pattern.replace(['*', '+'], "any");
+            let left = new.approvers().of_path(environment, &path);
+            let missing = required - new.count_people(&left, required);
+            let are_too_few = missing > 0
+                && missing > was_required - old.count_people(&old.approvers().of_path(environment, &path), was_required);
+            let who = format!("{} ({required} required)", approver_names(transition, after, &left));
+            found.entry((are_too_few, who)).or_default().push(format!("{environment}:{pattern}"));
+        }
+    }
+    found
+}
+
+/// Names each principal once: by their login, or else by a token.
+fn approver_names(transition: &Transition, holders: &Holders<'_>, approvers: &[&PrincipalName]) -> String {
+    let mut unnamed: BTreeSet<&PrincipalName> = approvers.iter().copied().collect();
+    let (tokens, logins): (Vec<&Holder<'_>>, Vec<_>) =
+        holders.values().partition(|holder| matches!(holder.source, Source::Token(_)));
+    let lasting = logins.into_iter().chain(tokens).filter(|holder| can_log_in(holder));
+    let named: Vec<_> = lasting.filter(|holder| unnamed.remove(&holder.token.principal)).collect();
+    match approvers.len() {
+        0 => "nobody".to_owned(),
+        _ if named.is_empty() => "only certificate or JWT logins".to_owned(),
+        _ => names(transition, &named),
+    }
 }
 
 /// The warnings that a profile gets although it is not changed itself.
