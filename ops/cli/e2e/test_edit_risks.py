@@ -92,3 +92,10 @@ class Risks(Case):
         )
         self.check("too few approvers remain for changes of access", "policy update administrator --add-deny '*:*:approve'")
         self.check("too few approvers remain for changes in staging:pay/", "policy delete approver")
+
+        posture = "HOLDFAST_ENV= holdfast posture --kind too-few-approvers"
+        self.assertEqual(self.json(posture)["findings"], [])
+        self.sh("holdfast policy delete approver --yes && holdfast user disable omar --yes")
+        [finding] = self.json(posture)["findings"]
+        self.assertEqual((finding["subject"], finding["severity"]), ("staging:pay/", "warning"))
+        self.sh(finding["fix"])

@@ -45,6 +45,7 @@ kinds! {
     NoDrill "no-drill" None, None;
     WidePolicy "wide-policy" None, None;
     SharedApprover "shared-approver" None, None;
+    TooFewApprovers "too-few-approvers" None, None;
     LikelyDuplicate "likely-duplicate" None, None;
     NoSecondFactor "no-second-factor" None, None;
     LongLivedToken "long-lived-token" None, None;

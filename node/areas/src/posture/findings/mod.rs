@@ -1,6 +1,7 @@
 //! Computes the findings of a posture report from the state and from this node's audit log.
 
 mod access;
+mod approvers;
 mod capacity;
 mod deadlines;
 mod exposures;
@@ -72,6 +73,7 @@ pub(super) async fn survey(shared: &Shared, viewer: Viewer, scope: Scope) -> Rep
         let (inputs, mut survey) = (Inputs { viewer: &viewer, scope: &scope, usage: &usage }, Survey::default());
         secrets::check(&inputs, &mut survey);
         access::check(&inputs, &mut survey);
+        approvers::check(&inputs, &mut survey);
         offboarding::check(&inputs, &mut survey);
         deadlines::check(&inputs, &mut survey);
         capacity::check(&inputs, engine.sealing.root_version_count(), &mut survey);
