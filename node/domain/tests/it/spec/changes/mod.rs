@@ -111,7 +111,7 @@ fn folder_rule(folder: &str, approvals: u32, exceptions: &[&str]) -> ChangeRule 
     ChangeRule { environment: environment(HOME), folder: folder.to_owned(), approvals, exceptions }
 }
 
-fn protect(folder: &str, approvals: u32, exceptions: &[&str]) -> Request {
+pub(super) fn protect(folder: &str, approvals: u32, exceptions: &[&str]) -> Request {
     ask(ChangesCommand::SetRule(folder_rule(folder, approvals, exceptions)))
 }
 
@@ -120,7 +120,7 @@ fn propose_rule(after: Option<ChangeRule>) -> Request {
     ask(ChangesCommand::Propose { change, reason: String::new(), prepared: Vec::new() })
 }
 
-fn propose_put(at: &'static str) -> Request {
+pub(super) fn propose_put(at: &'static str) -> Request {
     Box::new(move |world| {
         let (step, reviewed) = (Step::Put(AboutChange::default()), world.secret_in(HOME, at).as_ref().map(Reviewed::of));
         let items = vec![ChangeItem { path: path(at), step, reviewed, other_reviewed: None, difference: None }];
@@ -130,7 +130,7 @@ fn propose_put(at: &'static str) -> Request {
     })
 }
 
-fn newest(world: &World) -> &ChangeRequest {
+pub(super) fn newest(world: &World) -> &ChangeRequest {
     world.state.areas().changes.requests().last().expect("there is a request")
 }
 
@@ -138,7 +138,7 @@ fn on_newest(command: fn(u64) -> ChangesCommand) -> Request {
     Box::new(move |world| ask(command(newest(world).id))(world))
 }
 
-fn approve() -> Request {
+pub(super) fn approve() -> Request {
     on_newest(|id| ChangesCommand::Approve { id })
 }
 

@@ -2,6 +2,7 @@
 
 mod approvals;
 mod duplicates;
+mod eligibility;
 mod golden;
 mod idle;
 mod logins;
