@@ -56,7 +56,7 @@ impl Desk<'_> {
     ) -> Option<Event> {
         let who = &self.token.principal;
         let approved_too = |other: &PrincipalName| {
-            let tokens = self.state.tokens().filter(|token| token.principal == *other);
+            let tokens = self.state.tokens_of(other);
             let makers: Vec<_> = tokens.flat_map(|token| self.state.names_behind(token)).cloned().collect();
             Some(format!("{other} and {who} approved {what}, and {}", self.why_one_hand(&makers)?))
         };
