@@ -78,11 +78,16 @@ pub enum Unanswered {
 /// When that cannot be said here.
 pub async fn readers(engine: &Engine, secret: SecretId, since: Stamp, last: Revision) -> Result<Vec<Reader>, Unanswered> {
     let wanted = Wanted { secret: Some(secret.0), ..reads() };
-    let counted = disclosures(engine, wanted, (since, Some(last)), |deed| (deed.actor.to_owned(), deed.version)).await?;
+    let period = (since, Some(last));
+    let mut all = disclosures(engine, wanted, period, |deed| (deed.actor.to_owned(), deed.version)).await?;
+    let viewed = Wanted { secret: Some(secret.0), ..seen_in_requests() };
+    for (key, times) in counted(engine, viewed, period, |deed| (deed.subject.to_owned(), deed.version)).await? {
+        all.entry(key).or_default().add(times);
+    }
     let reader = |((principal, version), Times { count, last_us }): ((String, u64), Times)| {
         Ok(Reader { principal: PrincipalName::parse(&principal)?, version, last: Stamp(last_us), count })
     };
-    counted.into_iter().map(reader).collect()
+    all.into_iter().map(reader).collect()
 }
 
 /// A read of a version, by this token. `None` stands for all tokens that do not matter to whoever asks.
@@ -111,9 +116,17 @@ pub async fn reads_by_token(
 pub async fn seen_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<Seen>, Unanswered> {
     let wanted = Wanted { actor: Some(principal.to_string()), ..reads() };
     let of = |deed: &Deed<&str>| (deed.environment.to_owned(), deed.secret, deed.version, deed.subject.to_owned());
+    let mut all = disclosures(engine, wanted, (since, None), of).await?;
+    let viewed = Wanted { subject: Some(Subject::Is(principal.to_string())), ..seen_in_requests() };
+    for ((environment, secret, version, _), times) in counted(engine, viewed, (since, None), of).await? {
+        let (view, name) = (engine.view(), EnvironmentName::parse(&environment)?);
+        let Some(found) = view.state.environment(&name).ok().and_then(|home| home.secret_by_id(SecretId(secret))) else {
+            continue;
+        };
+        all.entry((environment, secret, version, found.path.to_string())).or_default().add(times);
+    }
     let mut seen: Vec<Seen> = Vec::new();
-    for ((environment, secret, version, path), Times { count, last_us }) in disclosures(engine, wanted, (since, None), of).await?
-    {
+    for ((environment, secret, version, path), Times { count, last_us }) in all {
         let (environment, path) = (EnvironmentName::parse(&environment)?, SecretPath::parse(&path)?);
         let (secret, last) = (SecretId(secret), Stamp(last_us));
         match seen
@@ -254,6 +267,11 @@ pub async fn last_uses(engine: &Engine, whose: Vec<Whose>, since: Stamp) -> Vec<
 /// Every read that was allowed.
 fn reads() -> Wanted {
     Wanted { operation: Some(Operation::SecretRead as u16), outcome: Some(Outcome::Done), ..Wanted::default() }
+}
+
+/// The versions that approvers saw before they were written. The subject of these records is the approver.
+fn seen_in_requests() -> Wanted {
+    Wanted { operation: Some(Operation::ChangeSeen as u16), ..reads() }
 }
 
 /// As `counted`, for reads together with the changes that sent a secret to a store or connection.

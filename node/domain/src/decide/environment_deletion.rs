@@ -181,7 +181,11 @@ impl Dependents<'_> {
             ChangesRow::Request(request) if request.closure.is_none() && request.change.environment() == Some(own) => {
                 self.add_object("open change requests", &request.id);
             }
-            ChangesRow::Rule(_) | ChangesRow::Request(_) | ChangesRow::Value(..) | ChangesRow::ProtectedSince(_) => {}
+            ChangesRow::Rule(_)
+            | ChangesRow::Request(_)
+            | ChangesRow::Value(..)
+            | ChangesRow::ProtectedSince(_)
+            | ChangesRow::Viewers(..) => {}
         }
     }
 

@@ -20,6 +20,10 @@ pub const CHANGE_DESCRIPTION_BYTES_MAX: usize = 256 << 10;
 pub const PENDING_VALUES_BYTES_MAX: usize = 64 << 20;
 /// The same for one person.
 pub const OWN_PENDING_VALUES_BYTES_MAX: usize = 8 << 20;
+/// Most viewers of one request, multiplied by its items. Applying it writes a record for each pair.
+pub const CHANGE_VIEWS_MAX: usize = 512;
+/// Most bytes of stored values that are revealed together with the pending ones.
+pub const REVEALED_BYTES_MAX: usize = 8 << 20;
 /// How long a change request stays open.
 pub const CHANGE_AGE_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 /// How long approvers have to reject a weaker rule before root may apply it alone. It spans a weekend.

@@ -29,6 +29,10 @@ macro_rules! changes {
             ChangeException = 971 "change.exception" nothing Progress Admin,
             /// Record that a protected secret was changed under a break-glass grant.
             ChangeBypass = 972 "change.bypass" nothing Progress Admin,
+            /// Show an approver the values of a request. Requires `approve` and `read`.
+            ChangeReveal = 992 "change.reveal" nothing Disclosure Never,
+            /// Record that its subject saw a proposed value.
+            ChangeSeen = 993 "change.seen" nothing Progress Admin,
         }
     };
 }

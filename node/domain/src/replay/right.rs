@@ -130,6 +130,7 @@ impl Asked {
             | Operation::ChangePropose
             | Operation::ChangeApprove
             | Operation::ChangeReject
+            | Operation::ChangeReveal
             | Operation::PromotionApprove
             | Operation::PromotionReject
             | Operation::PromotionApply

@@ -104,7 +104,12 @@ impl ServiceContext {
     }
 
     /// Opens a version whose record has committed.
-    async fn open(&self, view: &Arc<View>, environment: &EnvironmentName, readable: Readable) -> Reply<v1::GetResponse> {
+    pub(crate) async fn open(
+        &self,
+        view: &Arc<View>,
+        environment: &EnvironmentName,
+        readable: Readable,
+    ) -> Reply<v1::GetResponse> {
         let (secret, version, index) = (readable.secret, &readable.version, readable.index);
         let opened = match self.open_here(view, environment, &readable).await {
             Ok(opened) => opened,
@@ -230,7 +235,7 @@ fn parse_get_many(message: &v1::GetManyRequest) -> Result<Command, Rejection> {
     })
 }
 
-fn readables(answer: Answer) -> Result<Vec<Result<Readable, Rejection>>, Refused> {
+pub(crate) fn readables(answer: Answer) -> Result<Vec<Result<Readable, Rejection>>, Refused> {
     match answer {
         Answer::Readable(readables) => Ok(readables),
         // The request id was used before, for something that changed the state.

@@ -18,6 +18,8 @@ service! {
         propose(ProposeChangeRequest) -> ChangeRequest;
         /// Shows a request with its masked diff.
         get(ChangeRequestId) -> ChangeRequest;
+        /// Shows an approver the current and proposed values of a request, and records that.
+        reveal(ChangeRequestId) -> RevealChangeResponse;
         /// Lists the requests that the caller may see, the oldest first.
         list(ListChangesRequest) -> ListChangesResponse;
         /// Approves another person's request. This does not apply it.

@@ -21,6 +21,7 @@ pub enum ChangesCommand {
     Reject { id: u64, reason: String },
     Cancel { id: u64 },
     Apply { id: u64, prepared: Vec<Prepared> },
+    Reveal { id: u64 },
 }
 
 /// What the leader asks by itself.
@@ -48,6 +49,7 @@ impl Described for ChangesCommand {
             Self::Reject { id, .. } => of_request(Operation::ChangeReject, id),
             Self::Cancel { id } => of_request(Operation::ChangeCancel, id),
             Self::Apply { id, .. } => of_request(Operation::ChangeApply, id),
+            Self::Reveal { id } => of_request(Operation::ChangeReveal, id),
         }
     }
 }

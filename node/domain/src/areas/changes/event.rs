@@ -2,7 +2,8 @@
 
 use super::{Change, ChangeRequest, ChangeRule, Outcome};
 use crate::areas::Recorded;
-use crate::ids::{EnvironmentName, SecretPath};
+use crate::areas::exposures::VersionId;
+use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
 use crate::limits;
 use crate::operation::Operation;
 use crate::record::What;
@@ -45,6 +46,19 @@ pub enum ChangesEvent {
         path: SecretPath,
         grant: Option<u64>,
     },
+    /// `viewer` was shown the values of the request `id` for the first time.
+    ViewerAdded {
+        environment: EnvironmentName,
+        id: u64,
+        viewer: PrincipalName,
+    },
+    /// The same decision stored a value that `viewer` saw in the request `id`. Only now does it have a version that a record can name.
+    Seen {
+        environment: EnvironmentName,
+        id: u64,
+        viewer: PrincipalName,
+        version: VersionId,
+    },
 }
 
 /// Names a request in a record.
@@ -79,6 +93,7 @@ impl Recorded for ChangesEvent {
             Self::Rewrapped { .. } => Operation::ChangeRewrap,
             Self::Exempted { grant: None, .. } => Operation::ChangeException,
             Self::Exempted { grant: Some(_), .. } => Operation::ChangeBypass,
+            Self::ViewerAdded { .. } | Self::Seen { .. } => Operation::ChangeSeen,
         }
     }
 
@@ -88,6 +103,8 @@ impl Recorded for ChangesEvent {
             Self::RuleSet { rule } => (rule.environment.as_str(), rule.folder.as_str(), u64::from(rule.approvals)),
             Self::RuleRemoved { environment, folder } => (environment.as_str(), folder.as_str(), 0),
             Self::Exempted { environment, path, .. } => (environment.as_str(), path.as_str(), 0),
+            Self::ViewerAdded { environment, viewer, .. } => (environment.as_str(), viewer.as_str(), 0),
+            Self::Seen { environment, viewer, version, .. } => (environment.as_str(), viewer.as_str(), version.number),
             Self::Closed { request, outcome: Outcome::Applied { approvers, .. } } => {
                 (request.environment.as_str(), request.subject.as_str(), approvers.len() as u64)
             }
@@ -96,15 +113,16 @@ impl Recorded for ChangesEvent {
             | Self::Closed { request, .. }
             | Self::Rewrapped { request, .. } => (request.environment.as_str(), request.subject.as_str(), 0),
         };
-        What { environment, subject, secret: 0, version }
+        let secret = if let Self::Seen { version, .. } = self { version.secret.0 } else { 0 };
+        What { environment, subject, secret, version }
     }
 
     fn is_change(&self) -> bool {
-        !self.is_aside()
+        !matches!(self, Self::Exempted { .. })
     }
 
     fn is_aside(&self) -> bool {
-        matches!(self, Self::Exempted { .. })
+        matches!(self, Self::Exempted { .. } | Self::ViewerAdded { .. } | Self::Seen { .. })
     }
 
     fn varying_bytes(&self) -> usize {
@@ -120,7 +138,11 @@ impl Recorded for ChangesEvent {
             }
             Self::Closed { .. } => limits::TEXT_BYTES_MAX,
             Self::Rewrapped { sealed, .. } => sealed.payload_bytes(),
-            Self::RuleRemoved { .. } | Self::Approved { .. } | Self::Exempted { .. } => 0,
+            Self::RuleRemoved { .. }
+            | Self::Approved { .. }
+            | Self::Exempted { .. }
+            | Self::ViewerAdded { .. }
+            | Self::Seen { .. } => 0,
         }
     }
 

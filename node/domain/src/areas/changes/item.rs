@@ -102,6 +102,12 @@ impl Step {
         }
     }
 
+    /// Whether it adds a version, and so has a value to reveal.
+    #[must_use]
+    pub fn adds_version(&self) -> bool {
+        matches!(self, Step::Put(_) | Step::Patch | Step::Rollback { .. } | Step::Copy { .. })
+    }
+
     /// Whether the proposer entered a value, which is stored until the request is closed.
     pub(crate) fn has_pending_value(&self) -> bool {
         matches!(self, Step::Put(_) | Step::Patch)

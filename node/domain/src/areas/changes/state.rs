@@ -19,6 +19,8 @@ pub struct Changes {
     requests: OrdMap<u64, Arc<ChangeRequest>>,
     /// By request and item. Invariant: only of requests that are not closed.
     values: OrdMap<(u64, u32), Arc<Sealed>>,
+    /// Who was shown the values of a request. Invariant: only of requests that are not closed.
+    viewers: OrdMap<u64, Vec<PrincipalName>>,
     /// Invariant: set exactly while there is a rule.
     protected_since: Option<Stamp>,
 }
@@ -31,6 +33,7 @@ pub enum ChangesRow {
     Request(Arc<ChangeRequest>),
     Value((u64, u32), Arc<Sealed>),
     ProtectedSince(Stamp),
+    Viewers(u64, Vec<PrincipalName>),
 }
 
 impl Changes {
@@ -92,6 +95,11 @@ impl Changes {
         self.values.get(&(id, item)).map(|value| &**value)
     }
 
+    /// Who was shown the values of an open request.
+    pub(crate) fn viewers(&self, id: u64) -> &[PrincipalName] {
+        self.viewers.get(&id).map_or(&[], Vec::as_slice)
+    }
+
     /// Cancels the open requests of someone who leaves: a value that they know must not go into use afterwards.
     pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, at: &At<'_>, digest: &mut Digest) {
         let theirs = self.requests().filter(|request| request.closure.is_none() && request.requested_by == *leaver);
@@ -111,6 +119,7 @@ impl Changes {
             ChangesRow::Request(request) => self.requests.insert(request.id, request).map(ChangesRow::Request),
             ChangesRow::Value(key, value) => self.values.insert(key, value).map(|old| ChangesRow::Value(key, old)),
             ChangesRow::ProtectedSince(since) => self.protected_since.replace(since).map(ChangesRow::ProtectedSince),
+            ChangesRow::Viewers(id, names) => self.viewers.insert(id, names).map(|old| ChangesRow::Viewers(id, old)),
         }
     }
 
@@ -131,6 +140,9 @@ impl Changes {
     fn close(&mut self, id: u64, outcome: Outcome, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let closure = Closure { by: at.actor.cloned(), outcome };
         self.update(id, digest, |request| request.closure = Some(closure))?;
+        if let Some(old) = self.viewers.remove(&id) {
+            digest.subtract(Self::ROWS, &ChangesRow::Viewers(id, old));
+        }
         let keys: Vec<_> = self.values(id).map(|(item, _)| (id, item)).collect();
         for key in keys {
             if let Some(old) = self.values.remove(&key) {
@@ -196,7 +208,12 @@ impl Area for Changes {
                 let reuse = self.value(request.id, *item).ok_or("its pending value does not exist")?.reuse.clone();
                 self.put(ChangesRow::Value((request.id, *item), Arc::new(Sealed { reuse, ..Sealed::clone(sealed) })), digest);
             }
-            ChangesEvent::Exempted { .. } => {}
+            ChangesEvent::ViewerAdded { id, viewer, .. } => {
+                self.request(*id).filter(|request| request.closure.is_none()).ok_or("its request is not open")?;
+                let viewers = self.viewers(*id).iter().chain([viewer]).cloned().collect();
+                self.put(ChangesRow::Viewers(*id, viewers), digest);
+            }
+            ChangesEvent::Exempted { .. } | ChangesEvent::Seen { .. } => {}
         }
         Ok(())
     }
@@ -208,6 +225,7 @@ impl Area for Changes {
             .chain(self.requests.values().cloned().map(ChangesRow::Request))
             .chain(values)
             .chain(self.protected_since.map(ChangesRow::ProtectedSince))
+            .chain(self.viewers.iter().map(|(id, names)| ChangesRow::Viewers(*id, names.clone())))
     }
 
     fn take(&mut self, row: ChangesRow) {

@@ -166,7 +166,11 @@ fn of_changes(event: &ChangesEvent) -> AfterRestore<ChangesEvent> {
         E::RuleRemoved { .. } | E::Proposed { .. } | E::Approved { .. } | E::Closed { outcome: Outcome::Applied { .. }, .. } => {
             Lost
         }
-        E::Closed { outcome: Outcome::Expired, .. } | E::Rewrapped { .. } | E::Exempted { .. } => Ignore,
+        E::Closed { outcome: Outcome::Expired, .. }
+        | E::Rewrapped { .. }
+        | E::Exempted { .. }
+        | E::ViewerAdded { .. }
+        | E::Seen { .. } => Ignore,
     }
 }
 

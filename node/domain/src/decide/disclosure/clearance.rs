@@ -1,7 +1,7 @@
 //! What a node must show to decrypt a value.
 
 use super::{Gate, Recipient};
-use crate::ids::{EnvironmentName, IdentityName, Revision, SecretId};
+use crate::ids::{EnvironmentName, IdentityName, PrincipalName, Revision, SecretId};
 use crate::policy::Asking;
 use crate::sealed::SealRef;
 use crate::secret::{Secret, Version, VersionState};
@@ -78,6 +78,13 @@ impl State {
     ) -> Option<Clearance<'a>> {
         let admitted = Gate::new(self, asking.now, Recipient::Scanner(asking)).admit(environment, &secret.path);
         (admitted.is_ok() && version.state != VersionState::Destroyed).then_some(Clearance(&version.seal))
+    }
+
+    /// Lets a node show a pending value of a change request, once this state has recorded the viewer.
+    #[must_use]
+    pub fn reveal_clearance(&self, viewer: &PrincipalName, id: u64, item: u32) -> Option<Clearance<'_>> {
+        let changes = &self.areas.changes;
+        changes.value(id, item).filter(|_| changes.viewers(id).contains(viewer)).map(|value| Clearance(&value.seal))
     }
 
     /// Lets the leader send a secret to a store, once the gate has recorded the intent in this state.

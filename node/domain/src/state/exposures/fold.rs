@@ -2,6 +2,7 @@
 
 use super::view::{Exposed, ExposureView};
 use crate::areas::break_glass::{BreakGlassEvent, RequestKind, Step};
+use crate::areas::changes::ChangesEvent;
 use crate::areas::credentials::CredentialsEvent;
 use crate::areas::entities::{Change, EntitiesEvent};
 use crate::areas::exposures::{Access, Departure, ExposureCause, ExposuresEvent, Fact, Progress, SignOff, ValueId, VersionId};
@@ -56,6 +57,10 @@ impl State {
                 self.areas.exposures.reopen_account(&history.user, at.actor, &mut self.digest);
             }
             Event::Area(AreaEvent::BreakGlass(BreakGlassEvent::Stepped { id, step, .. })) => self.follow_grant(*id, step, at),
+            // The viewer may have left since the request was created, when no search could find this version.
+            Event::Area(AreaEvent::Changes(ChangesEvent::Seen { id, viewer, version, .. })) => {
+                self.note_fact(&Fact::Known(*version, viewer.clone(), Access::Read), Some(Revision(*id)), at);
+            }
             Event::Area(AreaEvent::Exposures(event)) => self.fold_exposure_event(event, at),
             _ => {}
         }

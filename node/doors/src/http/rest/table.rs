@@ -233,6 +233,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     post("/changes/{id}/approve", "Changes.Approve"),
     post("/changes/{id}/reject", "Changes.Reject"),
     post("/changes/{id}/cancel", "Changes.Cancel"),
+    post("/changes/{id}/reveal", "Changes.Reveal"),
     post("/changes/{id}/apply", "Changes.Apply"),
     get("/promotions", "Promotions.List"),
     post("/promotions", "Promotions.Plan"),

@@ -1,7 +1,8 @@
-//! The gRPC service `Changes`. Values are encrypted and compared on the node that takes the call, and never returned.
+//! The gRPC service `Changes`. Values are encrypted and compared on the node that takes the call. Only `reveal` returns them.
 
 mod items;
 mod proposal;
+mod reveal;
 mod show;
 
 use crate::api::convert;
@@ -27,6 +28,7 @@ served! {
         reject(v1::RejectChangeRequest) -> v1::ChangeRequest;
         cancel(v1::ChangeRequestId) -> v1::ChangeRequest;
         apply(v1::ChangeRequestId) -> v1::ChangeRequest;
+        reveal(v1::ChangeRequestId) -> v1::RevealChangeResponse;
     }
 }
 
@@ -67,6 +69,14 @@ impl ChangesService {
         let (caller, message) = self.0.receive(call, Operation::ChangeRead);
         let read = command(ChangesCommand::Read { id: message.id });
         answer(&caller, &self.0.submit(&caller, &message, Ok(read)).await?, message.id)
+    }
+
+    async fn reveal(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::RevealChangeResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ChangeReveal);
+        // A leader of an earlier release cannot decode the command.
+        let known = self.0.check_feature(Operation::ChangeReveal.level(), "revealing a change request");
+        let done = self.0.submit(&caller, &message, known.map(|()| command(ChangesCommand::Reveal { id: message.id }))).await?;
+        reveal::values(&self.0, &caller, done, message.id).await
     }
 
     async fn list(&self, call: Call<v1::ListChangesRequest>) -> Reply<v1::ListChangesResponse> {

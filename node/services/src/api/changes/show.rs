@@ -19,6 +19,7 @@ pub(super) fn rule(rule: &ChangeRule) -> v1::ChangeRule {
         folder: rule.folder.clone(),
         approvals: rule.approvals,
         exceptions: texts(&rule.exceptions),
+        coverage: None,
     }
 }
 
@@ -63,6 +64,7 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, request: &Chan
         approvals_needed: state.change_approvals_needed(request),
         closed_by: closure.and_then(|closure| closure.by.as_ref()).map(ToString::to_string).unwrap_or_default(),
         actions: asking.into_iter().flat_map(|asking| state.change_actions(asking, request)).map(action).collect(),
+        can_reveal: asking.is_some_and(|asking| state.may_reveal_change(asking, request)),
         index,
         ..Default::default()
     };

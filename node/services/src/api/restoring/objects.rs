@@ -109,7 +109,9 @@ fn of_area(row: &AreaRow) -> Reported {
         // These expire by themselves.
         AreaRow::Ssh(SshRow::Password(_))
         | AreaRow::Leases(LeaseRow::Lease(_))
-        | AreaRow::Changes(ChangesRow::Request(_) | ChangesRow::Value(..) | ChangesRow::ProtectedSince(_))
+        | AreaRow::Changes(
+            ChangesRow::Request(_) | ChangesRow::Value(..) | ChangesRow::ProtectedSince(_) | ChangesRow::Viewers(..),
+        )
         | AreaRow::Protection(ProtectionRow::Silence(_) | ProtectionRow::Measure(_) | ProtectionRow::Escalation(_)) => None,
         // History and progress.
         AreaRow::Archive(_)

@@ -17,6 +17,8 @@ use crate::output::time;
 
 /// The numbers of `secret.read` and `secret.forward`.
 const DISCLOSURES: [u16; 2] = [12, 710];
+/// The number of `change.seen`, whose subject is the reader.
+const SEEN: u16 = 993;
 /// The number of `secret.move`.
 const MOVE: u16 = 22;
 /// The numbers of `cluster.restored` and `cluster.recovered`.
@@ -98,6 +100,9 @@ impl ReaderList {
             let reads = self.reads.entry((leaf.actor.to_owned(), leaf.version)).or_default();
             (reads.found, reads.found_last_ms) = (reads.found + 1, time_ms);
             self.last_path = Some(leaf.subject.to_owned());
+        } else if leaf.operation == SEEN && leaf.secret == self.saved.secret_id {
+            let reads = self.reads.entry((leaf.subject.to_owned(), leaf.version)).or_default();
+            (reads.found, reads.found_last_ms) = (reads.found + 1, time_ms);
         } else if is_read && leaf.subject == self.saved.path {
             self.gap.get_or_insert_with(|| format!("{} read another secret at this path (record {})", leaf.actor, leaf.seq));
         } else if leaf.operation == MOVE && leaf.environment == self.saved.environment {

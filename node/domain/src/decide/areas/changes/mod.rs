@@ -9,6 +9,7 @@ mod enforcement;
 mod kinds;
 mod mounts;
 mod requests;
+mod reveal;
 mod rules;
 mod secrets;
 mod views;
@@ -39,6 +40,7 @@ pub(super) fn decide(desk: &Desk<'_>, command: &ChangesCommand) -> Decided {
         ChangesCommand::Propose { change, reason, prepared } => return requests::propose(desk, change, reason, prepared),
         ChangesCommand::Approve { id } => requests::approve(desk, requests::open(desk, *id)?)?,
         ChangesCommand::Reject { id, reason } => requests::reject(desk, requests::open(desk, *id)?, reason)?,
+        ChangesCommand::Reveal { id } => return reveal::decide(desk, requests::open(desk, *id)?),
         ChangesCommand::Cancel { id } => requests::cancel(desk, requests::open(desk, *id)?)?,
         ChangesCommand::Apply { id, prepared } => requests::apply(desk, requests::open(desk, *id)?, prepared)?,
     };
@@ -50,7 +52,7 @@ pub(super) fn permit_again(desk: &Desk<'_>, command: &ChangesCommand) -> Result<
     use ChangesCommand as C;
     match command {
         C::SetRule(rule) => rules::permit_setting(desk, rule),
-        C::Read { id } | C::Approve { id } | C::Reject { id, .. } | C::Cancel { id } | C::Apply { id, .. } => {
+        C::Read { id } | C::Reveal { id } | C::Approve { id } | C::Reject { id, .. } | C::Cancel { id } | C::Apply { id, .. } => {
             requests::visible(desk, *id).map(drop)
         }
         // Requesters see their own requests.

@@ -1,5 +1,6 @@
 //! Requests that change secrets. Each item is decided as the ordinary command that it stands for, once to propose it and once to apply it.
 
+use super::reveal;
 use crate::areas::AreaEvent;
 use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared, Reviewed, Step};
 use crate::areas::exposures::{Access, ExposuresEvent, Fact, VersionId};
@@ -81,6 +82,8 @@ pub(super) fn effects(
     if request.requested_by != desk.token.principal && !facts.is_empty() {
         events.push(Event::Area(AreaEvent::Exposures(ExposuresEvent::Noted { facts, archived: None })));
     }
+    let seen = reveal::seen_records(desk.state, request.id, &events);
+    events.extend(seen);
     Ok((events, versions))
 }
 

@@ -5,6 +5,7 @@ use crate::golden::{assert_golden, hex};
 use node_domain::Event;
 use node_domain::areas::AreaEvent;
 use node_domain::areas::changes::{ChangesEvent as E, ChangesRow as R, Closure, Outcome, RequestRef};
+use node_domain::areas::exposures::VersionId;
 use node_domain::command::Selection;
 use node_domain::guard::Difference;
 use node_domain::ids::{SecretId, Stamp};
@@ -60,10 +61,22 @@ fn events_and_rows_keep_their_bytes() {
         E::Closed { request: request(), outcome: Outcome::Expired },
         E::Rewrapped { request: request(), item: 1, sealed: Box::new(sealed.clone()) },
         E::Exempted { environment: environment(HOME), path: path("a"), grant: Some(4) },
+        E::ViewerAdded { environment: environment(HOME), id: 9, viewer: principal("bea") },
+        E::Seen {
+            environment: environment(HOME),
+            id: 9,
+            viewer: principal("bea"),
+            version: VersionId { secret: SecretId(7), number: 3 },
+        },
     ];
     let of_rule = ChangeRequest { change: Change::Rule { before: rule.clone(), after: None }, ..with_every_step() };
-    let rows =
-        [R::Rule(Arc::new(rule)), R::Request(Arc::new(of_rule)), R::Value((9, 0), Arc::new(sealed)), R::ProtectedSince(Stamp(6))];
+    let rows = [
+        R::Rule(Arc::new(rule)),
+        R::Request(Arc::new(of_rule)),
+        R::Value((9, 0), Arc::new(sealed)),
+        R::ProtectedSince(Stamp(6)),
+        R::Viewers(9, vec![principal("bea")]),
+    ];
     let events = events.map(|event| codec::encode(Kind::Event, &Event::Area(AreaEvent::Changes(event))));
     let mut lines: Vec<_> = events.iter().enumerate().map(|(index, bytes)| (format!("Event/{index}"), hex(bytes))).collect();
     lines.extend(rows.iter().enumerate().map(|(index, row)| (format!("Row/{index}"), hex(&codec::encode(Kind::Row, row)))));

@@ -15,7 +15,7 @@ use node_domain::areas::changes::{
 use node_domain::areas::{AreaCommand, AreaUpkeep};
 use node_domain::command::Upkeep;
 use node_domain::limits;
-use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation};
 use node_domain::sealed::Sealed;
 use node_domain::secret::AboutChange;
 use world::HOME;
@@ -29,6 +29,7 @@ pub(super) const BY_REQUEST: &[Operation] = &[
     Operation::ChangeReject,
     Operation::ChangeCancel,
     Operation::ChangeApply,
+    Operation::ChangeReveal,
 ];
 
 pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
@@ -48,6 +49,8 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
         O::ChangeReject => Sample::Asked(proposed(vec![], reject())),
         O::ChangeCancel => Sample::Asked(proposed(vec![], cancel())),
         O::ChangeApply => Sample::Asked(proposed(vec![by("bea", approve())], apply())),
+        O::ChangeReveal => Sample::Asked(proposed(vec![], reveal())),
+        O::ChangeSeen => Sample::Beside(Box::new(protected(1).and(by("paul", propose_put("pay/new")))), reveal()),
         O::ChangeExpire => Sample::Itself(proposed(vec![later_ms(limits::CHANGE_AGE_MS + 1000)], expire())),
         O::ChangeRewrap => Sample::Itself(proposed(vec![done(keys::rotate(HOME, 2))], rewrap())),
         O::ChangeRuleRemove => {
@@ -140,6 +143,13 @@ fn on_newest(command: fn(u64) -> ChangesCommand) -> Request {
 
 pub(super) fn approve() -> Request {
     on_newest(|id| ChangesCommand::Approve { id })
+}
+
+fn reveal() -> Request {
+    Box::new(|world| {
+        members::all_understand(APPROVALS_LEVEL)(world);
+        on_newest(|id| ChangesCommand::Reveal { id })(world)
+    })
 }
 
 fn reject() -> Request {

@@ -97,3 +97,16 @@ fn open_requests_are_limited_and_closed_ones_make_room() {
         (limits::CHANGE_REQUESTS_MAX, Ok(()))
     );
 }
+
+#[test]
+fn an_approver_who_reveals_a_value_knows_it_once_it_is_applied() {
+    let known = |world: &World| world.state.areas().exposures.held_by(&[principal("bea")].into()).len();
+    let world = pending(1).when("bea", reveal()).then_fails_with("may not read");
+    let world = world.when("paul", reveal()).then_fails_with("may not approve");
+    assert!(world.state.reveal_clearance(&principal("bea"), newest(&world).id, 0).is_none());
+    let asked = world.and(granted("bea", "read approve", "*")).when("bea", reveal());
+    assert!(asked.lines().contains(&"secret.read production pay/key v1 done".to_owned()), "{:?}", asked.lines());
+    let world = asked.world;
+    assert_eq!(known(&world.clone().and(by("bo", reject()))), 0);
+    assert_eq!(known(&world.and(by("bo", approve())).and(by("paul", apply()))), 1);
+}
