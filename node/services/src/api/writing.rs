@@ -10,7 +10,7 @@ use node_domain::command::{Expectation, TransactChange, TransactItem};
 use node_domain::decide::{Clearance, Purpose};
 use node_domain::ids::{EnvironmentName, SecretId, SecretPath};
 use node_domain::limits;
-use node_domain::operation::RECOVERY_LEVEL;
+use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::policy::Capability;
 use node_domain::sealed::{Checked, Held, Sealed};
 use node_domain::secret::{Secret, SecretType, Version, VersionState};
@@ -31,6 +31,9 @@ impl ServiceContext {
         let may = |view: &View| {
             let asking = caller.asking(view, caller.token(view)?);
             let authorize = |capability| view.state.authorize(&asking, capability, Some(environment), path.as_str()).map(drop);
+            if caller.operation == Operation::ChangePropose && authorize(Capability::Promote).is_ok() {
+                return Ok(());
+            }
             match authorize(Capability::Update) {
                 Err(Rejection::Denied { principal, subject, environment, why, .. }) => authorize(Capability::Create)
                     .map_err(|_| Rejection::Denied { principal, capability: "write".into(), subject, environment, why }),

@@ -6,12 +6,13 @@ use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared, Reviewe
 use crate::areas::exposures::{Access, ExposuresEvent, Fact, VersionId};
 use crate::command::{Command, Expectation};
 use crate::decide::areas::stores;
-use crate::decide::secrets::check_expectation;
-use crate::decide::{Answer, Desk, decide_first, new_names};
+use crate::decide::secrets::{Adding, check_expectation};
+use crate::decide::{Answer, Decided, Desk, decide_first, new_names};
 use crate::event::{Cause, Event};
 use crate::guard::{Difference, DifferenceKind};
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
+use crate::operation::APPROVALS_LEVEL;
 use crate::policy::Capability;
 use crate::policy::vault_settings::is_setting;
 use crate::rejection::Rejection;
@@ -28,13 +29,17 @@ pub(super) fn reviewed(
     prepared: &[Prepared],
 ) -> Result<(Change, Vec<Event>), Rejection> {
     check_shape(environment, items, prepared)?;
-    permit(desk, environment, items)?;
+    for item in items {
+        if !(matches!(item.step, Step::Put(_)) && may_only_propose(desk, environment, &item.path)) {
+            permit(desk, environment, std::slice::from_ref(item))?;
+        }
+    }
     let secrets = &desk.state.environment(environment)?.secrets;
     for (item, prepared) in items.iter().zip(prepared) {
         check_expectation(&item.path, secrets.get(&item.path), prepared.expect)?;
     }
     check_fresh(desk.state, environment, items)?;
-    let (mut events, _) = decide_items(desk, environment, items, prepared)?;
+    let (mut events, _) = decide_items(desk, environment, items, prepared, dry_run)?;
     stores::check_effects(desk, &events)?;
     new_names::check(desk.state, &events)?;
     events.retain(|event| event.disclosed().is_some());
@@ -72,7 +77,7 @@ pub(super) fn effects(
         let checked = slot.take().filter(|sent| sent.seal.value_id == stored.seal.value_id).and_then(|sent| sent.checked);
         *slot = Some(Sealed { checked, ..stored.clone() });
     }
-    let (mut events, versions) = decide_items(desk, environment, items, &prepared)?;
+    let (mut events, versions) = decide_items(desk, environment, items, &prepared, decide_first)?;
     // The records name the caller, but it is the requester who knows the values.
     let entered = |event: &Event| {
         let Event::SecretVersionAdded { secret, version, cause: Cause::Put | Cause::Patch, .. } = event else { return None };
@@ -114,19 +119,40 @@ pub(super) fn check_fresh(state: &State, environment: &EnvironmentName, items: &
     Ok(())
 }
 
+/// `promote` already lets its holder ask for a value at a path, so it also lets them propose a put. It never lets them apply one.
+fn may_only_propose(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath) -> bool {
+    desk.state.members().level() >= APPROVALS_LEVEL
+        && desk.permit_write(environment, path.clone()).is_err()
+        && desk.permit(Capability::Promote, environment, path.clone()).is_ok()
+}
+
+/// Decides a command for a proposal, whose writes are discarded.
+fn dry_run(desk: &Desk<'_>, command: Command) -> Decided {
+    match command {
+        Command::Put { environment, path, sealed, about, patch: false, .. } if may_only_propose(desk, &environment, &path) => {
+            let existing = desk.state.environment(&environment)?.secrets.get(&path);
+            // A rule against reuse would confirm a guessed value. It is checked when the request is applied.
+            let sealed = Sealed { reuse: Default::default(), ..sealed };
+            desk.added(Adding { environment, path, existing, sealed, about: about.normalized()?, cause: Cause::Put, at: 0 })
+        }
+        command => decide_first(desk, command),
+    }
+}
+
 /// Each item is decided on the result of those before it.
 fn decide_items(
     desk: &Desk<'_>,
     environment: &EnvironmentName,
     items: &[ChangeItem],
     prepared: &[Prepared],
+    decide: fn(&Desk<'_>, Command) -> Decided,
 ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
     let (mut state, mut context) = (desk.state.clone(), desk.context.clone());
     let (mut events, mut versions) = (Vec::new(), Vec::new());
     for (item, prepared) in items.iter().zip(prepared) {
         let command = item.command(environment, prepared);
         let command = command.ok_or_else(|| Rejection::invalid(format!("the value of {} is missing", item.path)))?;
-        let (decided, answer) = decide_first(&Desk { state: &state, context: &context, token: desk.token }, command)?;
+        let (decided, answer) = decide(&Desk { state: &state, context: &context, token: desk.token }, command)?;
         state = state.after_events(&decided, context.stamp, &desk.token.principal)?;
         context.stamp = Stamp(context.stamp.0 + decided.len() as u64);
         events.extend(decided);

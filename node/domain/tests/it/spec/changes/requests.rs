@@ -110,3 +110,15 @@ fn an_approver_who_reveals_a_value_knows_it_once_it_is_applied() {
     assert_eq!(known(&world.clone().and(by("bo", reject()))), 0);
     assert_eq!(known(&world.and(by("bo", approve())).and(by("paul", apply()))), 1);
 }
+
+#[test]
+fn promote_is_enough_to_propose_a_value_but_not_to_apply_it() {
+    let world = protected(1).and(granted("dina", "list promote approve", "pay/*"));
+    let world = world.when("dina", propose_put("pay/key")).then_fails_with("may not write");
+    let world = world.and(members::all_understand(APPROVALS_LEVEL));
+    let world = world.when("dina", propose_put("other/key")).then_fails_with("may not write");
+    let world = world.when("bea", propose_put("pay/key")).then_fails_with("may not write");
+    let world = world.and(by("dina", propose_put("pay/key"))).when("paul", apply()).then_fails_with("0 of 1 approvals");
+    let world = world.and(by("bea", approve())).when("dina", apply()).then_fails_with("may not write");
+    assert_eq!(world.and(by("paul", apply())).secret("pay/key").newest, 2);
+}
