@@ -266,8 +266,9 @@ impl crate::state::State {
             let mut targets = plan.items.iter().map(|item| &item.to);
             targets.all(|path| self.authorize(asking, capability, Some(&plan.to), path.as_str()).is_ok())
         };
-        let own = plan.requested_by == asking.token.principal && !asking.is_bound_elsewhere(Some(&plan.to));
-        own || may(Capability::Approve) || may(Capability::Promote)
+        let is_auditor = self.judge(asking, Capability::Audit, None, "").is_allowed();
+        let is_shown = (is_auditor || plan.requested_by == asking.token.principal) && !asking.is_bound_elsewhere(Some(&plan.to));
+        is_shown || may(Capability::Approve) || may(Capability::Promote)
     }
 
     /// Approvals that this plan needs.

@@ -53,6 +53,9 @@ pub(super) fn of(leaf: &Leaf<'_>) -> String {
     }
     if let Some(fields) = detail.as_object_mut() {
         fields.retain(|name, value| name != "environment" && value.as_str() != Some(leaf.subject));
+        if let Event::Area(AreaEvent::Changes(ChangesEvent::Proposed { proposal, .. })) = &event {
+            fields.insert("summary".to_owned(), proposal.change.summary().into());
+        }
     }
     let text = cleaned("", detail).filter(Value::is_object).map(|detail| detail.to_string()).unwrap_or_default();
     if text.len() > BYTES_MAX { json!({ "omitted_bytes": text.len() }).to_string() } else { text }

@@ -7,6 +7,7 @@ use crate::decide::{Answer, Decided, Desk, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::limits;
+use crate::policy::Capability;
 use crate::rejection::{Rejection, SYSTEM};
 use crate::sealed::Sealed;
 
@@ -95,12 +96,13 @@ pub(super) fn check_applicable(desk: &Desk<'_>, request: &ChangeRequest) -> Resu
     desk.state.change_approvals(request, desk.context.stamp).require(request.name(), kinds::needed(desk.state, &request.change))
 }
 
-/// A request exists only for its requester, and for those who may approve or apply it.
+/// A request exists only for its requester, for auditors, and for those who may approve or apply it.
 pub(super) fn visible<'a>(desk: &Desk<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
     let missing = || Rejection::not_found("change request", id);
     let request = desk.state.areas.changes.request(id).ok_or_else(missing)?;
     let environment = request.change.environment();
-    if request.requested_by == desk.token.principal && !desk.asking().is_bound_elsewhere(environment) {
+    let is_auditor = desk.permit_system(Capability::Audit, "").is_ok();
+    if (is_auditor || request.requested_by == desk.token.principal) && !desk.asking().is_bound_elsewhere(environment) {
         return environment.map_or(Ok(()), |name| desk.state.keys.check_open(name)).map(|()| request);
     }
     match (kinds::permit_approval(desk, request), kinds::permit_apply(desk, request)) {
