@@ -127,7 +127,8 @@ fn unnamed_in_environment(operation: Operation) -> &'static [Capability] {
         }
         O::StorePut | O::StoreCheck => &[Read],
         // Somebody else may apply it, and the records of the writes are then theirs.
-        O::ChangePropose => &[Create, Update, Delete, Metadata, Capability::Destroy, Governance],
+        O::ChangePropose => &[Create, Update, Delete, Metadata, Capability::Destroy, Governance, Capability::Promote],
+        O::ChangeReveal => &[Capability::Approve, Read],
         O::ChangeRead => &[Capability::Approve],
         O::SecretMove => &[Read, Create, Delete],
         O::SchedulePut | O::ConnectionPut | O::CredsRolePut => &[Governance, Read, Update],
@@ -142,7 +143,7 @@ fn unnamed_anywhere(operation: Operation) -> &'static [Capability] {
     use Capability::{Approve, Audit, Cluster, Create, Delete, Governance, List, Policies, Promote, Read, Update};
     use Operation as O;
     match operation {
-        O::PolicySimulate | O::PolicyReview | O::AuditStreamPut => &[Audit],
+        O::PolicySimulate | O::PolicyReview | O::AuditStreamPut | O::ChangeRead => &[Audit],
         O::OffboardRead | O::OffboardApply => &[Capability::Identities, Capability::Tokens, Governance],
         O::StorePut => &[Cluster],
         O::ExposureReport => &[Update],
