@@ -1,9 +1,11 @@
 //! The gRPC service `Approvals`: one inbox for break-glass, change requests, promotions and emergency rotations.
 
+use super::outcomes;
 use super::service::break_glass;
 use super::views::texts;
 use crate::access::rules;
 use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Status};
+use node_domain::areas::changes::Change;
 use node_domain::guard::GuardCommand;
 use node_domain::operation::Operation;
 use node_domain::policy::Asking;
@@ -41,9 +43,10 @@ impl ApprovalsService {
         items.extend(emergency_rotations(state, &asking, &would_succeed));
         items.retain(|item| item.actionable || !message.actionable_only);
         items.sort_by_key(|item| item.id);
-        let display_names =
-            people::display_names(state, items.iter().flat_map(|item| item.approved_by.iter().chain([&item.requester])));
-        Ok(v1::ListApprovalsResponse { items, display_names, index: done.index })
+        let outcomes = outcomes::of_caller(state, &asking);
+        let names = items.iter().flat_map(|item| item.approved_by.iter().chain([&item.requester]));
+        let display_names = people::display_names(state, names.chain(outcomes.iter().map(|outcome| &outcome.closed_by)));
+        Ok(v1::ListApprovalsResponse { items, display_names, outcomes, index: done.index })
     }
 }
 
@@ -126,7 +129,7 @@ fn changes(state: &State, asking: &Asking<'_>) -> Vec<v1::ApprovalItem> {
             approvals_needed: state.change_approvals_needed(request),
             actionable: state.change_actions(asking, request).contains(&(step, None)),
             command: format!("holdfast change {step} {}", request.id),
-            ..Default::default()
+            grants: if let Change::Admin(change) = &request.change { state.admin_consequences(change) } else { Vec::new() },
         })
     });
     items.collect()

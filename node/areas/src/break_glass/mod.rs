@@ -3,7 +3,8 @@
 mod health;
 mod inbox;
 mod metrics;
-pub(crate) mod profiles;
+pub(crate) mod outcomes;
+mod profiles;
 mod report;
 mod requests;
 mod service;

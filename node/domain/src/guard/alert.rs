@@ -77,6 +77,8 @@ words! {
         Store "store",
         /// A request waits for approval. Emergencies have kinds of their own, because they are urgent.
         Approval "approval",
+        /// A request was approved, rejected or applied, or has expired.
+        ApprovalOutcome "approval-outcome",
     }
 }
 
@@ -220,6 +222,9 @@ impl Outbox {
         let is_important = move |sink: &Sink| match kind {
             AlertKind::Approval => {
                 self.routes.contains_key(&sink.name) || (sink.least < Severity::Critical && sink.kind != SinkKind::PagerDuty)
+            }
+            AlertKind::ApprovalOutcome => {
+                self.routes.contains_key(&sink.name) || (sink.least <= severity && sink.kind != SinkKind::PagerDuty)
             }
             _ => sink.least <= severity,
         };

@@ -9,6 +9,7 @@ use proto_client::v1;
 
 pub(crate) use self::proposal::{Proposal, item, put_item};
 use crate::{
+    commands::approvals::name_other_kind,
     exit::{Doing, Failure},
     numbers,
     settings::Session,
@@ -78,6 +79,9 @@ impl Command {
             Command::Cancel(Id { id }) => ("cancel", id, changes.cancel(v1::ChangeRequestId { id }).await),
             Command::Apply(Id { id }) => ("apply", id, changes.apply(v1::ChangeRequestId { id }).await),
         };
-        show::request(session, &answer.doing(|| format!("{verb} change request {id}"))?)
+        match answer.doing(|| format!("{verb} change request {id}")) {
+            Ok(request) => show::request(session, &request),
+            Err(failure) => Err(name_other_kind(&client, id, failure).await),
+        }
     }
 }

@@ -17,7 +17,7 @@ use crate::event::Event;
 use crate::guard::{AlertKind, EnvironmentChange, GuardCommand, GuardEvent, GuardUpkeep, Severity, Sink, SinkKind, SinkWish};
 use crate::ids::{EnvironmentName, SinkName};
 use crate::limits;
-use crate::operation::{MAINTENANCE_LEVEL, Operation, SINK_ROUTING_LEVEL};
+use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation, SINK_ROUTING_LEVEL};
 use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -111,6 +111,9 @@ impl State {
     /// # Errors
     /// During a rolling upgrade, if the sink is newer than the cluster's feature level.
     pub fn check_sink_level(&self, kind: SinkKind, kinds: &[AlertKind]) -> Result<(), Rejection> {
+        if kinds.contains(&AlertKind::ApprovalOutcome) {
+            self.check_feature(APPROVALS_LEVEL, "the alert kind approval-outcome")?;
+        }
         if kinds.contains(&AlertKind::Approval) {
             self.check_feature(MAINTENANCE_LEVEL, "the alert kind approval")?;
         }

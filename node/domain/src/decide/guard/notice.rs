@@ -7,7 +7,7 @@ use crate::guard::{AlertKind, GuardEvent, Severity};
 use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::{MAINTENANCE_LEVEL, Operation};
+use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation};
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
@@ -46,6 +46,23 @@ pub(crate) fn approval_request(
          `holdfast {noun} approve {id}`.{reason}"
     );
     alert(state, AlertKind::Approval, Severity::Note, &format!("{noun} {id}"), text)
+}
+
+/// Tells the requester what became of a request. `outcome` is its new state, such as `rejected`.
+pub(crate) fn approval_outcome(
+    state: &State,
+    (noun, id, requester): (&str, u64, &PrincipalName),
+    outcome: &str,
+    by: Option<&PrincipalName>,
+    reason: &str,
+) -> Option<Event> {
+    if state.members().level() < APPROVALS_LEVEL || by == Some(requester) {
+        return None;
+    }
+    let what = by.map_or_else(|| format!("has {outcome}"), |by| format!("was {outcome} by {}", state.label(by)));
+    let reason = if reason.is_empty() { String::new() } else { format!(" Reason: {reason}") };
+    let text = format!("Request {id} of {} {what}. See `holdfast {noun} get {id}`.{reason}", state.label(requester));
+    alert(state, AlertKind::ApprovalOutcome, Severity::Note, &format!("{noun} {id} {outcome}"), text)
 }
 
 /// Alerts quote what users typed, and are read in mail and terminals. Control characters and bidirectional overrides are escaped.

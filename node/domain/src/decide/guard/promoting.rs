@@ -96,6 +96,9 @@ impl Desk<'_> {
             return Err(Rejection::Exists { what: "approval of promotion".into(), name: format!("{id} by {who}") });
         }
         let mut events = vec![Event::Guard(GuardEvent::PromotionApproved { promotion: id, to: plan.to.clone() })];
+        if self.state.approvals(plan, self.context.stamp).counting.len() + 1 == self.state.approvals_needed(plan) as usize {
+            events.extend(notice::approval_outcome(self.state, ("promote", id, &plan.requested_by), "approved", Some(who), ""));
+        }
         let what = format!("promotion {id} to {}", plan.to);
         events.extend(self.one_hand((AlertKind::Promotion, &what), (&plan.requested_by, makers), &plan.approved_by));
         Ok((events, Answer::Done))
@@ -107,8 +110,10 @@ impl Desk<'_> {
         if reason.len() > limits::TEXT_BYTES_MAX {
             return Err(Rejection::invalid(format!("a reason is at most {} bytes", limits::TEXT_BYTES_MAX)));
         }
+        let by = Some(&self.token.principal);
+        let notification = notice::approval_outcome(self.state, ("promote", id, &plan.requested_by), "rejected", by, &reason);
         let event = GuardEvent::PromotionRejected { promotion: id, to: plan.to.clone(), reason };
-        Ok((vec![Event::Guard(event)], Answer::Done))
+        Ok((std::iter::once(Event::Guard(event)).chain(notification).collect(), Answer::Done))
     }
 
     pub(super) fn cancel_promotion(&self, id: u64) -> Decided {

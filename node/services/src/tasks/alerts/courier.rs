@@ -64,7 +64,7 @@ fn manual_of(kind: AlertKind, text: &str) -> &str {
         section.starts_with("operate/") && section.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/.#-".contains(&byte))
     };
     match kind {
-        AlertKind::Approval => "use/change-approval.md#review-a-request",
+        AlertKind::Approval | AlertKind::ApprovalOutcome => "use/change-approval.md#review-a-request",
         AlertKind::BreakGlass => "use/break-glass.md#approve-a-request",
         AlertKind::BreakGlassReview => "use/break-glass.md#review-an-incident",
         _ => node_domain::guard::manual_section(text).filter(is_section).unwrap_or("operate/emergency.md#what-alerts-mean"),
@@ -83,7 +83,9 @@ impl Letter {
             if alert.count > 1 { format!(", {} times until {}", alert.count, time_of(alert.last)) } else { String::new() };
         let open = url.as_ref().map(|url| format!("open     {url}\n")).unwrap_or_default();
         let next = match alert.kind {
-            AlertKind::Approval => "Run holdfast approvals to see everything that waits for you.".to_owned(),
+            AlertKind::Approval | AlertKind::ApprovalOutcome => {
+                "Run holdfast approvals to see everything that waits for you.".to_owned()
+            }
             _ => format!("Run holdfast alert ack {} to let others know that you are handling it.", alert.id),
         };
         let words = format!(

@@ -9,10 +9,11 @@ pub(super) fn page_of(alert: &Alert) -> String {
         (AlertKind::BreakGlass | AlertKind::BreakGlassReview, Some("break-glass"), Some(id)) => {
             format!("approvals/break-glass/{id}")
         }
-        (AlertKind::Promotion, Some("promotion"), Some(id)) | (AlertKind::Approval, Some("promote"), Some(id)) => {
+        (AlertKind::Promotion, Some("promotion"), Some(id))
+        | (AlertKind::Approval | AlertKind::ApprovalOutcome, Some("promote"), Some(id)) => {
             format!("approvals/promotions/{id}")
         }
-        (AlertKind::Approval, Some("change"), Some(id)) => format!("approvals/changes/{id}"),
+        (AlertKind::Approval | AlertKind::ApprovalOutcome, Some("change"), Some(id)) => format!("approvals/changes/{id}"),
         (AlertKind::Rotation, Some("emergency"), Some(_)) => "approvals".to_owned(),
         _ => "alerts".to_owned(),
     }

@@ -18,6 +18,7 @@ pub(in crate::decide) use enforcement::{check_effects, check_rotation};
 
 use crate::areas::changes::{ChangesCommand, ChangesEvent, ChangesUpkeep, Outcome, RequestRef};
 use crate::areas::{AreaEvent, Described};
+use crate::decide::guard::notice;
 use crate::decide::secrets::check_sealed;
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
@@ -80,7 +81,11 @@ pub(super) fn upkeep(state: &State, context: &Context, upkeep: &ChangesUpkeep) -
             ChangesEvent::Rewrapped { request, item: *item, sealed: sealed.clone() }
         }
     };
-    Ok((vec![record(event)], Answer::Done))
+    let mut events = vec![record(event)];
+    if matches!(upkeep, ChangesUpkeep::Expire { .. }) {
+        events.extend(notice::approval_outcome(state, ("change", *id, &found.requested_by), "expired", None, ""));
+    }
+    Ok((events, Answer::Done))
 }
 
 fn record(event: ChangesEvent) -> Event {

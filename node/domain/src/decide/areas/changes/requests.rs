@@ -53,6 +53,7 @@ pub(super) fn approve(desk: &Desk<'_>, request: &ChangeRequest) -> Result<Vec<Ev
     }
     kinds::check_fresh(desk.state, &request.change)?;
     let mut events = vec![record(ChangesEvent::Approved { request: RequestRef::to(request) })];
+    events.extend(notify(desk, request, "approved", "").filter(|_| lacks_one_approval(desk, request)));
     events.extend(desk.one_hand((AlertKind::Governance, request.name().as_str()), (requested_by, makers), approved_by));
     Ok(events)
 }
@@ -60,7 +61,8 @@ pub(super) fn approve(desk: &Desk<'_>, request: &ChangeRequest) -> Result<Vec<Ev
 pub(super) fn reject(desk: &Desk<'_>, request: &ChangeRequest, reason: &str) -> Result<Vec<Event>, Rejection> {
     kinds::permit_approval(desk, request)?;
     check_reason(reason)?;
-    Ok(vec![closed(request, Outcome::Rejected { reason: reason.to_owned() })])
+    let rejected = closed(request, Outcome::Rejected { reason: reason.to_owned() });
+    Ok(std::iter::once(rejected).chain(notify(desk, request, "rejected", reason)).collect())
 }
 
 pub(super) fn cancel(desk: &Desk<'_>, request: &ChangeRequest) -> Result<Vec<Event>, Rejection> {
@@ -77,6 +79,7 @@ pub(super) fn apply(desk: &Desk<'_>, request: &ChangeRequest, prepared: &[Prepar
     let needed = kinds::needed(desk.state, &request.change);
     let is_override = approvers.len() < needed as usize;
     events.push(closed(request, Outcome::Applied { approvers, needed, versions }));
+    events.extend(notify(desk, request, "applied", ""));
     if is_override {
         let name = request.name();
         let text =
@@ -133,6 +136,21 @@ pub(super) fn denied(desk: &Desk<'_>, request: &ChangeRequest, action: &str, why
 
 fn closed(request: &ChangeRequest, outcome: Outcome) -> Event {
     record(ChangesEvent::Closed { request: RequestRef::to(request), outcome })
+}
+
+fn lacks_one_approval(desk: &Desk<'_>, request: &ChangeRequest) -> bool {
+    let given = desk.state.change_approvals(request, desk.context.stamp).counting.len();
+    given + 1 == kinds::needed(desk.state, &request.change) as usize
+}
+
+fn notify(desk: &Desk<'_>, request: &ChangeRequest, outcome: &str, reason: &str) -> Option<Event> {
+    notice::approval_outcome(
+        desk.state,
+        ("change", request.id, &request.requested_by),
+        outcome,
+        Some(&desk.token.principal),
+        reason,
+    )
 }
 
 fn check_reason(reason: &str) -> Result<(), Rejection> {

@@ -578,5 +578,9 @@ fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
     let upgraded = before_upgrade.and(members::all_understand(MAINTENANCE_LEVEL));
     let upgraded = upgraded.and(pager("pager", Vec::new())).and(pager("opted-in", vec![AlertKind::Approval]));
     assert_eq!(notified(upgraded.clone()), ["chat", "opted-in"]);
+    let newest = upgraded.clone().and(members::all_understand(node_domain::operation::APPROVALS_LEVEL));
+    let newest = newest.and(pager("outcomes", vec![AlertKind::ApprovalOutcome]));
+    let told = newest.state.guard().outbox.sinks_for(AlertKind::ApprovalOutcome, Severity::Note);
+    assert_eq!(told.map(|sink| sink.name.to_string()).collect::<Vec<_>>(), ["outcomes"]);
     assert!(notified(upgraded.and(done(needing(0)))).is_empty());
 }

@@ -1,0 +1,61 @@
+//! What became of the caller's own requests, for the inbox.
+
+use node_domain::areas::changes::{ChangeRequest, Outcome};
+use node_domain::guard::{Promotion, PromotionState};
+use node_domain::ids::{PrincipalName, Stamp};
+use node_domain::policy::Asking;
+use node_domain::{State, limits};
+use proto::v1;
+use std::cmp::Reverse;
+
+const OUTCOMES_SHOWN: usize = 10;
+/// From the creation of a request, so that one that has expired is still shown.
+const SHOWN_FOR_MS: u64 = 2 * limits::CHANGE_AGE_MS;
+
+/// Newest first, without those that the caller closed.
+pub(super) fn of_caller(state: &State, asking: &Asking<'_>) -> Vec<v1::RequestOutcome> {
+    let (caller, now) = (&asking.token.principal, asking.now);
+    let is_own = |requester: &PrincipalName, created: Stamp| requester == caller && now < created.plus_ms(SHOWN_FOR_MS);
+    let changes = state.areas().changes.requests().filter(|request| is_own(&request.requested_by, request.created));
+    let changes = changes.filter(|request| state.may_see_change(asking, request)).map(|request| of_change(state, request, now));
+    let plans = state.guard().promotions.plans().filter(|plan| is_own(&plan.requested_by, plan.created));
+    let plans = plans.filter(|plan| state.may_see_promotion(asking, plan)).map(|plan| of_promotion(state, plan, now));
+    let mut outcomes: Vec<_> = changes.chain(plans).collect();
+    outcomes.retain(|outcome| !matches!(outcome.state.as_str(), "open" | "cancelled") && outcome.closed_by != caller.as_str());
+    outcomes.sort_by_key(|outcome| Reverse(outcome.id));
+    outcomes.truncate(OUTCOMES_SHOWN);
+    outcomes
+}
+
+fn of_change(state: &State, request: &ChangeRequest, now: Stamp) -> v1::RequestOutcome {
+    let closure = request.closure.as_ref().filter(|closure| closure.outcome != Outcome::Expired);
+    v1::RequestOutcome {
+        kind: "change".to_owned(),
+        id: request.id,
+        summary: request.change.summary(),
+        state: state.change_status(request, now).to_owned(),
+        closed_by: closure.and_then(|closure| closure.by.as_ref()).map(ToString::to_string).unwrap_or_default(),
+        rejection_reason: match closure.map(|closure| &closure.outcome) {
+            Some(Outcome::Rejected { reason }) => reason.clone(),
+            _ => String::new(),
+        },
+    }
+}
+
+fn of_promotion(state: &State, plan: &Promotion, now: Stamp) -> v1::RequestOutcome {
+    let (closed_by, rejection_reason) = match &plan.state {
+        PromotionState::Applied { by, .. } => (by.to_string(), String::new()),
+        PromotionState::Rejected { by, reason } => (by.to_string(), reason.clone()),
+        PromotionState::Open | PromotionState::Cancelled => (String::new(), String::new()),
+    };
+    // `word` counts lapsed approvals too.
+    let lapsed = u32::try_from(state.approvals(plan, now).lapsed.len()).unwrap_or(u32::MAX);
+    v1::RequestOutcome {
+        kind: "promotion".to_owned(),
+        id: plan.id,
+        summary: format!("promote from {} to {}", plan.from, plan.to),
+        state: plan.word(state.approvals_needed(plan).saturating_add(lapsed), now).to_owned(),
+        closed_by,
+        rejection_reason,
+    }
+}
