@@ -1,15 +1,17 @@
 //! The gRPC service `Changes`. Values are encrypted and compared on the node that takes the call. Only `reveal` returns them.
 
+mod consequences;
 mod items;
 mod proposal;
 mod reveal;
+mod rules;
 mod show;
 
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
-use node_domain::areas::changes::ChangesCommand;
+use node_domain::areas::changes::{Change, ChangesCommand};
 use node_domain::operation::Operation;
 use node_domain::{Answer, Command, Rejection};
 use proto::v1;
@@ -36,11 +38,16 @@ impl ChangesService {
     async fn set_rule(&self, call: Call<v1::SetChangeRuleRequest>) -> Reply<v1::SetChangeRuleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::ChangeRuleSet);
         let asked = proposal::rule(&message.environment, &message.folder, message.approvals, &message.exceptions);
+        let known = self.0.check_known(&caller).await;
+        let asked = known.and(asked).map(|rule| rules::with_logins(&self.0.view().state, rule));
         let done = self.0.submit(&caller, &message, asked.clone().map(|rule| command(ChangesCommand::SetRule(rule)))).await?;
         let (state, asked) = (&done.view.state, asked?);
         let rule = state.areas().changes.rule(&asked.environment, &asked.folder).unwrap_or(&asked);
-        let warnings = show::rule_warnings(state, &asked, rule);
-        Ok(v1::SetChangeRuleResponse { rule: Some(show::rule(rule)), warnings, index: done.index })
+        let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
+        let mut warnings = show::rule_warnings(state, &asked, rule);
+        warnings.extend(asking.as_ref().and_then(|asking| rules::missed_secret(state, asking, rule)));
+        let rule = Some(show::rule_with_coverage(state, asking.as_ref(), rule));
+        Ok(v1::SetChangeRuleResponse { rule, warnings, index: done.index })
     }
 
     async fn list_rules(&self, call: Call<v1::ListChangeRulesRequest>) -> Reply<v1::ListChangeRulesResponse> {
@@ -51,7 +58,8 @@ impl ChangesService {
         let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
         let rules = state.areas().changes.rules();
         let wanted = rules.filter(|rule| message.environment.is_empty() || rule.environment.as_str() == message.environment);
-        let rules = wanted.filter(|rule| state.may_see_change_rule(&asking, rule)).map(show::rule).collect();
+        let visible = wanted.filter(|rule| state.may_see_change_rule(&asking, rule));
+        let rules = visible.map(|rule| show::rule_with_coverage(state, Some(&asking), rule)).collect();
         Ok(v1::ListChangeRulesResponse { rules, index: done.index })
     }
 
@@ -62,6 +70,10 @@ impl ChangesService {
         let Answer::Written { version: id, .. } = done.answer else {
             return Err(Refused::failed_precondition("this request id was used for another request"));
         };
+        let state = &done.view.state;
+        if let Some(Change::Rule { after: Some(rule), .. }) = state.areas().changes.request(id).map(|request| &request.change) {
+            rules::unresolved_exceptions(state, rule).into_iter().for_each(|warning| caller.warn(warning));
+        }
         answer(&caller, &done, id)
     }
 
@@ -124,7 +136,7 @@ fn answer(caller: &Caller, done: &Done, id: u64) -> Reply<v1::ChangeRequest> {
     let request = state.areas().changes.request(id).ok_or_else(|| Rejection::not_found("change request", id))?;
     // The call has succeeded, even if its token has been revoked since.
     let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
-    Ok(show::request(state, asking.as_ref(), request, done.index))
+    Ok(show::with_approvers(state, request, show::request(state, asking.as_ref(), request, done.index)))
 }
 
 impl Asked for v1::SetChangeRuleRequest {

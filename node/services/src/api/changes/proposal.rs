@@ -1,11 +1,11 @@
 //! Parses a proposal.
 
-use super::items;
+use super::{items, rules};
 use crate::api::{admin_requests, convert};
 use crate::request::{Caller, ServiceContext};
-use node_domain::Rejection;
 use node_domain::areas::changes::{Change, ChangeRule, ChangesCommand, Exception};
 use node_domain::folder::Folder;
+use node_domain::{Rejection, State};
 use proto::v1;
 
 pub(super) async fn parse(
@@ -28,7 +28,7 @@ pub(super) async fn parse(
             let own = caller.token(&view).ok().and_then(|token| view.state.own_grantee(token));
             (Change::Admin(admin_requests::parse(&admin, own.as_ref())?.into()), Vec::new())
         }
-        (Some(proposed), None) => (rule_change(&message.environment, proposed)?, Vec::new()),
+        (Some(proposed), None) => (rule_change(&services.view().state, &message.environment, proposed)?, Vec::new()),
         (None, None) => items::parse(services, caller, message).await?,
     };
     Ok(ChangesCommand::Propose { change, reason: message.reason.clone(), prepared })
@@ -43,10 +43,10 @@ pub(super) fn rule(environment: &str, folder: &str, approvals: u32, exceptions: 
     })
 }
 
-fn rule_change(environment: &str, proposed: &v1::ProposedRule) -> Result<Change, Rejection> {
+fn rule_change(state: &State, environment: &str, proposed: &v1::ProposedRule) -> Result<Change, Rejection> {
     if proposed.remove && (proposed.approvals > 0 || !proposed.exceptions.is_empty()) {
         return Err(Rejection::invalid("to remove a rule, omit its approvals and exceptions"));
     }
     let named = rule(environment, &proposed.folder, proposed.approvals, &proposed.exceptions)?;
-    Ok(Change::Rule { after: (!proposed.remove).then(|| named.clone()), before: named })
+    Ok(Change::Rule { after: (!proposed.remove).then(|| rules::with_logins(state, named.clone())), before: named })
 }

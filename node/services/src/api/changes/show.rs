@@ -1,5 +1,6 @@
 //! Rules and requests as the contract shows them.
 
+use super::{consequences, rules};
 use crate::api::rotation::warnings;
 use crate::api::{admin_requests, people};
 use node_core::status::Refused;
@@ -23,9 +24,13 @@ pub(super) fn rule(rule: &ChangeRule) -> v1::ChangeRule {
     }
 }
 
+pub(super) fn rule_with_coverage(state: &State, asking: Option<&Asking<'_>>, stored: &ChangeRule) -> v1::ChangeRule {
+    v1::ChangeRule { coverage: asking.and_then(|asking| rules::coverage(state, asking, stored)), ..rule(stored) }
+}
+
 /// Where the `stored` rule has another effect than its author may expect.
 pub(super) fn rule_warnings(state: &State, asked: &ChangeRule, stored: &ChangeRule) -> Vec<String> {
-    let mut found = Vec::new();
+    let mut found = rules::unresolved_exceptions(state, stored);
     let added = texts(stored.exceptions.difference(&asked.exceptions));
     if !added.is_empty() {
         found
@@ -91,8 +96,20 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, request: &Chan
         Some(Outcome::Expired) => shown.closed_by.clear(),
         Some(Outcome::Cancelled) => {}
     }
+    if request.is_open(now) {
+        shown.consequences = consequences::of(state, asking, change);
+    }
     let names = shown.approved_by.iter().chain(&shown.lapsed_approvals).chain([&shown.requested_by, &shown.closed_by]);
     shown.display_names = people::display_names(state, names);
+    shown
+}
+
+/// Adds who can approve. That examines every login, so lists leave it out.
+pub(super) fn with_approvers(state: &State, request: &ChangeRequest, mut shown: v1::ChangeRequest) -> v1::ChangeRequest {
+    if shown.state == "open" {
+        shown.approvers = texts(state.change_approvers(request, state.stamp()));
+        shown.display_names.extend(people::display_names(state, &shown.approvers));
+    }
     shown
 }
 

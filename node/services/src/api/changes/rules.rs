@@ -1,0 +1,83 @@
+//! What a rule covers, and whom it exempts.
+
+use crate::api::people;
+use node_domain::areas::changes::{ChangeRule, Exception};
+use node_domain::folder::Folder;
+use node_domain::policy::{Asking, Capability};
+use node_domain::{State, limits};
+use proto::v1;
+
+/// Secrets that are examined for one rule. A list can have a thousand rules.
+const SECRETS_COUNTED: usize = 1000;
+const PATHS_SHOWN: usize = 5;
+
+/// The secrets in the folder whose names the caller may see. `None` if they may list nothing there.
+pub(super) fn coverage(state: &State, asking: &Asking<'_>, rule: &ChangeRule) -> Option<v1::RuleCoverage> {
+    let sees_all = is_auditor(state, asking);
+    let may_list = sees_all || state.judge_listing(asking, &rule.environment, &rule.folder).is_allowed();
+    if !may_list || state.keys().check_open(&rule.environment).is_err() {
+        return None;
+    }
+    let (sight, folder) = (state.sight(asking, &rule.environment), Folder::parse(&rule.folder).ok()?);
+    let mut secrets = state.environment(&rule.environment).ok()?.under(&folder, "");
+    let mut covered = v1::RuleCoverage::default();
+    for secret in secrets.by_ref().take(SECRETS_COUNTED) {
+        let is_protected = !state.areas().changes.covering(&rule.environment, &secret.path).is_empty();
+        if is_protected && (sees_all || sight.shows(secret.path.as_str())) {
+            covered.secrets += 1;
+            if covered.paths.len() < PATHS_SHOWN {
+                covered.paths.push(secret.path.to_string());
+            }
+        }
+    }
+    covered.truncated = secrets.next().is_some();
+    Some(covered)
+}
+
+/// A warning if the folder has the name of a secret that no rule protects: its author probably meant that secret.
+pub(super) fn missed_secret(state: &State, asking: &Asking<'_>, rule: &ChangeRule) -> Option<String> {
+    let (environment, path) = (&rule.environment, rule.folder.strip_suffix('/')?);
+    let secret = state.environment(environment).ok()?.secrets.get(path)?;
+    let is_shown = is_auditor(state, asking) || state.sight(asking, environment).shows(path);
+    let parent = path.rfind('/').map_or("", |at| &path[..=at]);
+    (is_shown && state.areas().changes.covering(environment, &secret.path).is_empty()).then(|| {
+        format!(
+            "the secret {path} is not protected, because this rule covers only what is below {path}/: run \
+             `holdfast change require {environment}:{parent}`"
+        )
+    })
+}
+
+/// Replaces new email addresses with the logins that they mean. Stored exceptions keep their meaning.
+pub(super) fn with_logins(state: &State, mut rule: ChangeRule) -> ChangeRule {
+    let stored = state.areas().changes.rule(&rule.environment, &rule.folder);
+    let new = rule.exceptions.iter().filter(|exception| stored.is_none_or(|stored| !stored.exceptions.contains(*exception)));
+    let resolve = |exception: &Exception| Some((exception.clone(), people::one_login(state, email_address(exception)?).ok()?));
+    let resolved: Vec<_> = new.take(limits::CHANGE_EXCEPTIONS_MAX).filter_map(resolve).collect();
+    for (address, login) in resolved {
+        rule.exceptions.remove(&address);
+        rule.exceptions.insert(Exception::Principal(login));
+    }
+    rule
+}
+
+/// A warning for each email address that is not the name of a login.
+pub(super) fn unresolved_exceptions(state: &State, rule: &ChangeRule) -> Vec<String> {
+    let unresolved = rule.exceptions.iter().filter_map(email_address).filter(|name| people::exact_login(state, name).is_none());
+    let warning = |name: &str| {
+        format!("the exception {name} matches no login: remove it, and name the principal that their `holdfast whoami` shows")
+    };
+    unresolved.map(warning).collect()
+}
+
+fn email_address(exception: &Exception) -> Option<&str> {
+    match exception {
+        Exception::Principal(name) if name.as_str().contains('@') => Some(name.as_str()),
+        _ => None,
+    }
+}
+
+/// The audit log names every secret.
+fn is_auditor(state: &State, asking: &Asking<'_>) -> bool {
+    state.authorize(asking, Capability::Audit, None, "").is_ok()
+}
