@@ -17,6 +17,30 @@ class Propose(CommandCase):
         self.assertNotIn("planted", str(shown))
         self.assertEqual(self.json(f"{ANA} change apply {request['id']}")["state"], "applied")
 
+    def review_a_value_from_a_developer(self):
+        rules = {"dev": "*:shop/*:list,promote", "sre": "*:shop/*:read,create,update,approve", "aud": "*:*:audit"}
+        for name, rule in rules.items():
+            self.sh(f"holdfast policy put {name} --allow '{rule}'; holdfast token create {name} --policy {name} --out {name}")
+        dev, sre, aud = (f"holdfast --token-file {name}" for name in rules)
+        request = self.json(f"{dev} put shop/key @value --propose")
+        number = request["id"]
+        self.assertIn("sre", request["approvers"])
+        self.assertIn("Creates shop/key", self.sh(f"{aud} change get {number}"))
+        self.fails(4, "approve", f"{dev} change get {number} --reveal")
+        values = self.json(f"{sre} change get {number} --reveal")["values"]
+        self.assertEqual(values, [{"path": "shop/key", "current": None, "proposed": "planted-one"}])
+        self.sh(f"{sre} change approve {number}; holdfast change apply {number}")
+        self.assertEqual([one["state"] for one in self.json(f"{dev} approvals")["outcomes"]], ["applied"])
+        self.assertIn(f"change {number} approved", [alert["subject"] for alert in self.json("holdfast alert list")["alerts"]])
+        readers = self.json("holdfast secret readers shop/key")["readers"]
+        self.assertEqual([(one["principal"], one["version"]) for one in readers], [("sre", 1)])
+        self.assertIn("shop/key", self.sh("holdfast audit seen sre"))
+
+        self.assertIn("shop/key is not protected", self.sh("holdfast change require shop/key 2>&1"))
+        self.assertIn("matches no login", self.sh("holdfast change require shop/ --exclude nobody@example.org 2>&1"))
+        self.assertEqual(self.json(f"{dev} change rule list")["rules"][0]["coverage"]["paths"], ["shop/key"])
+        self.assertNotIn("coverage", self.json(f"{sre} change rule list")["rules"][0])
+
     def test_every_command_that_changes_secrets_is_refused_and_can_be_proposed(self):
         self.sh("holdfast policy put author --allow '*:pay/*:read,list,create,update,delete,destroy,metadata,governance'")
         self.sh("holdfast policy put reviewer --allow '*:pay/*:approve'")
@@ -75,3 +99,4 @@ class Propose(CommandCase):
         self.assertEqual(self.json(f"{ANA} change list --open")["requests"], [])
         notified = {alert["subject"] for alert in self.json("holdfast alert list")["alerts"] if alert["kind"] == "approval"}
         self.assertEqual(notified, {f"change {request['id']}" for request in self.json(f"{ANA} change list")["requests"]})
+        self.review_a_value_from_a_developer()

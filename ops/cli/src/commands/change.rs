@@ -32,7 +32,13 @@ pub(crate) enum Command {
     },
     /// Show a request with its masked diff.
     #[command(after_help = "Examples:\n  holdfast change get 57")]
-    Get(Id),
+    Get {
+        #[command(flatten)]
+        request: Id,
+        /// Show the current and proposed values.
+        #[arg(long)]
+        reveal: bool,
+    },
     /// Approve another person's request.
     #[command(after_help = "Examples:\n  holdfast change approve 57")]
     Approve(Id),
@@ -64,6 +70,7 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let changes = client.changes();
+        let reveals = matches!(self, Command::Get { reveal: true, .. });
         let (verb, id, answer) = match self {
             Command::Require(command) => return command.run(session, &client).await,
             Command::Rule(command) => return command.run(session, &client).await,
@@ -71,7 +78,7 @@ impl Command {
                 let answer = changes.list(v1::ListChangesRequest { open_only: open }).await;
                 return show::list(session, &answer.doing(|| "list the change requests".to_owned())?);
             }
-            Command::Get(Id { id }) => ("show", id, changes.get(v1::ChangeRequestId { id }).await),
+            Command::Get { request: Id { id }, .. } => ("show", id, changes.get(v1::ChangeRequestId { id }).await),
             Command::Approve(Id { id }) => ("approve", id, changes.approve(v1::ChangeRequestId { id }).await),
             Command::Reject { request: Id { id }, reason } => {
                 ("reject", id, changes.reject(v1::RejectChangeRequest { id, reason: reason.unwrap_or_default() }).await)
@@ -80,6 +87,10 @@ impl Command {
             Command::Apply(Id { id }) => ("apply", id, changes.apply(v1::ChangeRequestId { id }).await),
         };
         match answer.doing(|| format!("{verb} change request {id}")) {
+            Ok(request) if reveals => {
+                let values = changes.reveal(v1::ChangeRequestId { id }).await;
+                show::revealed(session, &request, values.doing(|| format!("reveal change request {id}"))?.items)
+            }
             Ok(request) => show::request(session, &request),
             Err(failure) => Err(name_other_kind(&client, id, failure).await),
         }

@@ -76,9 +76,16 @@ impl Require {
         let answer = answer.doing(|| format!("set the rule of {location}"))?;
         answer.warnings.iter().for_each(|warning| session.out.warn(warning));
         let rule = answer.rule.unwrap_or_default();
+        // The server names a secret at this path only to a caller who may see it.
+        let covers_nothing = rule.coverage.as_ref().is_none_or(|covered| covered.secrets == 0);
+        if covers_nothing && !rule.folder.is_empty() && !self.folder.ends_with('/') {
+            session.out.warn(&format!("rules protect folders, not single secrets, and you can see no secret below {location}"));
+        }
+        let covers =
+            rule.coverage.as_ref().map(|covered| format!("; secrets covered: {}", coverage_text(covered))).unwrap_or_default();
         let mut document = rule_document(&rule);
         document["index"] = json!(answer.index);
-        session.out.done(&document, &format!("changes in {location} need {} (record {})", rule_text(&rule), answer.index))
+        session.out.done(&document, &format!("changes in {location} need {} (record {}){covers}", rule_text(&rule), answer.index))
     }
 }
 
@@ -111,8 +118,16 @@ async fn list(session: &Session, client: &Client) -> Result<(), Failure> {
     session.out.show(&json!({ "rules": rules, "index": answer.index }), |out| {
         let row = |rule: &v1::ChangeRule| {
             let folder = if rule.folder.is_empty() { "(all)".to_owned() } else { rule.folder.clone() };
-            [rule.environment.clone(), folder, rule.approvals.to_string(), rule.exceptions.join(", ")]
+            let covers = rule.coverage.as_ref().map(coverage_text).unwrap_or_default();
+            [rule.environment.clone(), folder, rule.approvals.to_string(), rule.exceptions.join(", "), covers]
         };
-        table::rows(out, &["ENVIRONMENT", "FOLDER", "APPROVALS", "EXCEPTIONS"], answer.rules.iter().map(row))
+        table::rows(out, &["ENVIRONMENT", "FOLDER", "APPROVALS", "EXCEPTIONS", "SECRETS"], answer.rules.iter().map(row))
     })
+}
+
+/// `12 (pay/a, pay/b, …)`.
+fn coverage_text(covered: &v1::RuleCoverage) -> String {
+    let count = format!("{}{}", covered.secrets, if covered.truncated { " or more" } else { "" });
+    let rest = if covered.secrets as usize > covered.paths.len() { ", …" } else { "" };
+    if covered.paths.is_empty() { count } else { format!("{count} ({}{rest})", covered.paths.join(", ")) }
 }

@@ -7,20 +7,44 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::approvals::{changed_fields, progress},
+    documents::node::{Kind, Node},
     exit::Failure,
-    output::{people, table, time},
+    output::{mask::harmless, people, table, time},
     settings::Session,
+    value::Plain,
 };
 
 pub(super) fn request(session: &Session, request: &v1::ChangeRequest) -> Result<(), Failure> {
     request.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
-    session.out.show(&document(request), |out| {
-        facts(out, request)?;
-        if !request.items.is_empty() {
-            writeln!(out)?;
-            table::rows(out, &["ACTION", "PATH", "VERSION", "VALUE", "DETAILS"], request.items.iter().map(item_row))?;
+    session.out.show(&full_document(request), |out| {
+        write_request(out, request)?;
+        if request.can_reveal {
+            writeln!(out, "\n`holdfast change get {} --reveal` shows the values, and is recorded as a read.", request.id)?;
         }
-        next_step(request).map_or(Ok(()), |step| writeln!(out, "\nNot applied: {step}."))
+        write_next_step(out, request)
+    })
+}
+
+pub(super) fn revealed(session: &Session, request: &v1::ChangeRequest, items: Vec<v1::RevealedItem>) -> Result<(), Failure> {
+    request.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
+    let plain =
+        |item: v1::RevealedItem| (item.path, item.current.map(|value| Plain::from(Some(value))), Plain::from(item.proposed));
+    let values: Vec<_> = items.into_iter().map(plain).collect();
+    let nodes = values.iter().map(|(path, current, proposed)| {
+        let current = current.as_ref().map_or_else(|| Node::from(Kind::Null), Plain::node);
+        Node::from(&json!({ "path": path })).with("current", current).with("proposed", proposed.node())
+    });
+    let shown = Node::from(&full_document(request)).with("values", Node::from(Kind::List(nodes.collect())));
+    session.out.show_values(shown, |out| {
+        write_request(out, request)?;
+        for (path, current, proposed) in &values {
+            writeln!(out, "\n{}", harmless(path))?;
+            if let Some(current) = current {
+                writeln!(out, "  current   {}", harmless(&current.readable()))?;
+            }
+            writeln!(out, "  proposed  {}", harmless(&proposed.readable()))?;
+        }
+        write_next_step(out, request)
     })
 }
 
@@ -50,7 +74,39 @@ pub(super) fn rule_text(rule: &v1::ChangeRule) -> String {
 }
 
 pub(super) fn rule_document(rule: &v1::ChangeRule) -> Value {
-    json!({ "environment": rule.environment, "folder": rule.folder, "approvals": rule.approvals, "exceptions": rule.exceptions })
+    let mut document = json!({ "environment": rule.environment, "folder": rule.folder, "approvals": rule.approvals, "exceptions": rule.exceptions });
+    if let Some(covered) = &rule.coverage {
+        document["coverage"] = json!({ "secrets": covered.secrets, "paths": covered.paths, "truncated": covered.truncated });
+    }
+    document
+}
+
+fn write_request(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
+    facts(out, request)?;
+    if !request.consequences.is_empty() {
+        writeln!(out, "\nIf it is applied:")?;
+        request.consequences.iter().try_for_each(|sentence| writeln!(out, "  {}", harmless(sentence)))?;
+    }
+    if !request.items.is_empty() {
+        writeln!(out)?;
+        table::rows(out, &["ACTION", "PATH", "VERSION", "VALUE", "DETAILS"], request.items.iter().map(item_row))?;
+    }
+    Ok(())
+}
+
+fn write_next_step(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
+    next_step(request).map_or(Ok(()), |step| writeln!(out, "\nNot applied: {step}."))
+}
+
+fn approvers(request: &v1::ChangeRequest) -> String {
+    const SHOWN: usize = 10;
+    let first = people::list(&request.display_names, request.approvers.iter().take(SHOWN));
+    match request.approvers.len() {
+        // A server of an earlier release sends neither approvers nor consequences.
+        0 if request.state == "open" && !request.consequences.is_empty() => "no known login".to_owned(),
+        count if count > SHOWN => format!("{first} and {} more", count - SHOWN),
+        _ => first,
+    }
 }
 
 fn next_step(request: &v1::ChangeRequest) -> Option<String> {
@@ -62,6 +118,9 @@ fn next_step(request: &v1::ChangeRequest) -> Option<String> {
             format!("another person must run `holdfast change approve {id}`, and then `holdfast change apply {id}` applies it")
         }
         "approved" if may("apply") => format!("run `holdfast change apply {id}`"),
+        "approved" if request.kind == "secrets" => {
+            format!("someone who may change these secrets must run `holdfast change apply {id}`")
+        }
         "approved" => format!("the requester can now run `holdfast change apply {id}`"),
         "stale" => stale_advice(id),
         _ => return None,
@@ -82,10 +141,14 @@ fn facts(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
             ("reason", request.reason.clone()),
             ("requested by", people::one(names, &request.requested_by)),
             ("approvals", progress(names, &request.approved_by, request.approvals_needed)),
+            ("can approve", approvers(request)),
             ("no longer valid", people::list(names, &request.lapsed_approvals)),
             ("closed by", people::one(names, &request.closed_by)),
             ("rejected because", request.rejection_reason.clone()),
-            ("expires", if request.closed_by.is_empty() { time::local(request.expires_at_ms) } else { String::new() }),
+            (
+                "approve and apply by",
+                if request.closed_by.is_empty() { time::local(request.expires_at_ms) } else { String::new() },
+            ),
         ],
     )
 }
@@ -100,6 +163,13 @@ fn item_row(item: &v1::ChangeItem) -> [String; 5] {
     };
     let details = format!("{} {}", changed_fields(&item.fields_added, &item.fields_removed, &item.fields_changed), item.detail);
     [item.action.clone(), item.path.clone(), version, value, details.trim().to_owned()]
+}
+
+/// With what the server leaves out of lists.
+fn full_document(request: &v1::ChangeRequest) -> Value {
+    let mut shown = document(request);
+    shown["approvers"] = json!(request.approvers);
+    shown
 }
 
 fn document(request: &v1::ChangeRequest) -> Value {
@@ -126,6 +196,8 @@ fn document(request: &v1::ChangeRequest) -> Value {
         "environment": request.environment,
         "summary": request.summary,
         "reason": request.reason,
+        "consequences": request.consequences,
+        "can_reveal": request.can_reveal,
         "items": request.items.iter().map(item).collect::<Vec<_>>(),
         "rule_before": request.rule_before.as_ref().map(rule_document),
         "rule_after": request.rule_after.as_ref().map(rule_document),
