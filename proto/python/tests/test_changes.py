@@ -54,6 +54,10 @@ def test_a_protected_folder_changes_only_through_approved_requests(root, policy,
     )
     assert [item.action for item in request.items] == ["put", "patch", "delete", "undelete", "rollback", "move", "destroy"]
     assert (request.actions, ben.get(request.id).items[0].fields_changed) == (["cancel"], ["key"])
+    assert not ben.get(request.id).can_reveal
+    assert [(one.current.reveal_fields(), one.proposed.reveal_fields()) for one in root.changes.reveal(request.id)] == [
+        ({"key": "old"}, proposed) for proposed in ({"key": "new"}, {"key": "old", "more": 1}, {"key": "old"})
+    ]
     assert ben.approve(request.id).state == "approved"
     assert ana.get("pay/a").version == 1
     assert ana.changes.apply(request.id).state == "applied"

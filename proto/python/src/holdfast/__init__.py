@@ -60,7 +60,7 @@ if TYPE_CHECKING:
         IncidentReport,
         PendingApproval,
     )
-    from ._change_models import ChangeItem, ChangeRequest, ChangeRule
+    from ._change_models import ChangeItem, ChangeRequest, ChangeRule, ChangeValues
     from ._edit_models import AccessChange, EditReport, FieldChange
     from ._identity_models import Entity, EntityAlias, ExposedValue, Group, GroupAlias, Inventory, InventoryItem
     from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
@@ -139,6 +139,7 @@ __all__ = [
     "ChangeItem",
     "ChangeRequest",
     "ChangeRule",
+    "ChangeValues",
     "Checkpoint",
     "Client",
     "CloudLogin",

@@ -214,6 +214,7 @@ class Changes(Wrapper[AsyncChanges]):
 
     propose = blocking(AsyncChanges.propose)
     get = blocking(AsyncChanges.get)
+    reveal = blocking(AsyncChanges.reveal)
     list = blocking(AsyncChanges.list)
     approve = blocking(AsyncChanges.approve)
     reject = blocking(AsyncChanges.reject)

@@ -6,9 +6,9 @@ from typing import Any
 
 from .. import _wire
 from .._cache import Cache
-from .._change_models import ChangeItem, ChangeRequest, ChangeRule
+from .._change_models import ChangeItem, ChangeRequest, ChangeRule, ChangeValues
 from .._models import parse
-from .._secret import Value, encode
+from .._secret import Secret, Value, decode, encode
 from .._transport import Transport
 from .._wire import Duration, Json
 
@@ -60,6 +60,11 @@ class AsyncChanges:
         """A request with its masked diff."""
         return _request(await self._transport.call("GET", f"/changes/{request_id:d}"))
 
+    async def reveal(self, request_id: int) -> builtins.list[ChangeValues]:
+        """The current and proposed values. It needs `approve` and `read`, and is recorded as a read."""
+        answer = await self._transport.call("POST", f"/changes/{request_id:d}/reveal", {})
+        return [_values(item) for item in answer["items"]]
+
     async def list(self, *, open_only: bool = False) -> builtins.list[ChangeRequest]:
         """The requests that the caller may see, in all environments, oldest first."""
         answer = await self._transport.call("GET", "/changes" + _wire.query({"open_only": open_only}))
@@ -87,7 +92,7 @@ class AsyncChanges:
     async def require(self, folder: str, *, approvals: int = 1, exceptions: Iterable[str] = ()) -> ChangeRule:
         """Protects a folder, or makes its rule stricter. `propose_rule` weakens it."""
         answer = await self._transport.call("POST", self._transport.route("change-rules"), _rule(folder, approvals, exceptions))
-        return parse(ChangeRule, answer["rule"])
+        return _parse_rule(answer["rule"], answer["warnings"])
 
     async def propose_rule(
         self, folder: str, *, approvals: int, exceptions: Iterable[str] = (), reason: str = ""
@@ -111,7 +116,7 @@ class AsyncChanges:
     async def rules(self) -> builtins.list[ChangeRule]:
         """The rules of the client's environment."""
         answer = await self._transport.call("GET", "/change-rules" + _wire.query({"environment": self._transport.environment}))
-        return [parse(ChangeRule, rule) for rule in answer["rules"]]
+        return [_parse_rule(rule) for rule in answer["rules"]]
 
     async def _propose(self, change: Json, reason: str) -> ChangeRequest:
         body = {"environment": self._transport.environment, "reason": reason, **change}
@@ -125,7 +130,20 @@ def _rule(folder: str, approvals: int, exceptions: Iterable[str]) -> Json:
     return {"folder": folder, "approvals": approvals, "exceptions": _wire.strings(exceptions, "exceptions")}
 
 
+def _parse_rule(document: Json, warnings: Iterable[str] = ()) -> ChangeRule:
+    coverage: Json = document.get("coverage") or {}
+    count, paths = coverage.get("secrets"), coverage.get("paths", [])
+    return parse(ChangeRule, document, covered_secrets=count, covered_paths=paths, warnings=list(warnings))
+
+
+def _values(item: Json) -> ChangeValues:
+    path, current = item["path"], item.get("current")
+    return ChangeValues(path, None if current is None else Secret(path, decode(current)), Secret(path, decode(item["proposed"])))
+
+
 def _request(document: Json) -> ChangeRequest:
-    rules = {name: parse(ChangeRule, document[name]) for name in ("rule_before", "rule_after") if document.get(name)}
+    # Servers of earlier releases do not send these.
+    document = {"consequences": [], "approvers": [], "can_reveal": False, **document}
+    rules = {name: _parse_rule(document[name]) for name in ("rule_before", "rule_after") if document.get(name)}
     actions = [one["action"] for one in document["actions"] if one["allowed"]]
     return parse(ChangeRequest, document, actions=actions, items=[parse(ChangeItem, one) for one in document["items"]], **rules)
