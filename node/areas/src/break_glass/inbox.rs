@@ -129,7 +129,11 @@ fn changes(state: &State, asking: &Asking<'_>) -> Vec<v1::ApprovalItem> {
             approvals_needed: state.change_approvals_needed(request),
             actionable: state.change_actions(asking, request).contains(&(step, None)),
             command: format!("holdfast change {step} {}", request.id),
-            grants: if let Change::Admin(change) = &request.change { state.admin_consequences(change) } else { Vec::new() },
+            grants: if let Change::Admin(change) = &request.change {
+                state.admin_consequences_for(Some(asking), change)
+            } else {
+                Vec::new()
+            },
         })
     });
     items.collect()

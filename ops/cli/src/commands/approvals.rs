@@ -44,7 +44,7 @@ pub(super) async fn name_other_kind(client: &Client, id: u64, failure: Failure) 
     let (kind, command) = match waiting.into_iter().find(|item| item.id == id) {
         Some(item) if item.kind == "change" => return failure,
         Some(item) => (item.kind, item.command),
-        None if client.promotions().get(v1::PromotionRequest { id }).await.is_ok() => {
+        None if client.promotions().get(v1::PromotionRequest { id, reason: String::new() }).await.is_ok() => {
             ("promotion".to_owned(), format!("holdfast promote get {id}"))
         }
         None => return failure,

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub(super) fn of(state: &State, asking: Option<&Asking<'_>>, change: &Change) -> Vec<String> {
     match change {
         Change::Secrets { environment, items } => of_secrets(environment, items),
-        Change::Admin(change) => state.admin_consequences(change),
+        Change::Admin(change) => state.admin_consequences_for(asking, change),
         Change::Rule { before, after } => {
             let mut sentences = of_rule(state, before, after.as_ref());
             if let Some(covered) = asking.and_then(|asking| rules::coverage(state, asking, before)) {
