@@ -30,12 +30,12 @@ pub(crate) enum Command {
         #[arg(long)]
         open: bool,
     },
-    /// Show a request with its masked diff.
+    /// Show a request.
     #[command(after_help = "Examples:\n  holdfast change get 57")]
     Get {
         #[command(flatten)]
         request: Id,
-        /// Show the current and proposed values.
+        /// Show its values.
         #[arg(long)]
         reveal: bool,
     },
