@@ -57,7 +57,7 @@ impl Edits for EditsService {
         };
         let message = DynamicMessage::decode(call.method.input(), payload);
         let message = message.map_err(|_| Status::invalid_argument("the payload is not a request of this method"))?;
-        let edit = self.edit(object, Schema::of(object.kind).key_of(&message), request.options, None);
+        let edit = self.edit(object, Schema::of(object.kind).key_of(&message), request.options, None, &[]);
         let (answer, warnings) = call.ask(asker.editing(edit.clone()), message).await?;
         let report = Some(reported(&edit)?);
         Ok(respond(v1::ApplyEditResponse { payload: answer.encode_to_vec().into(), report }, warnings))
@@ -87,7 +87,7 @@ impl Edits for EditsService {
                 .check_key(&key)
                 .and(stored)
                 .and_then(|stored| merge::merge(&schema, &stored, &request.updates, &mut message));
-            let edit = self.edit(object, key.clone(), request.options.clone(), Some(view));
+            let edit = self.edit(object, key.clone(), request.options.clone(), Some(view), &request.updates);
             let answer = match merged {
                 Ok(()) => write.ask(asker.clone().editing(edit.clone()), message).await,
                 // The method records the refusal.
@@ -120,15 +120,21 @@ impl EditsService {
         key: ObjectKey,
         options: Option<v1::EditOptions>,
         merged_with: Option<Arc<View>>,
+        updates: &[v1::FieldUpdate],
     ) -> Arc<Edit> {
         let (services, catalog) = (self.services.clone(), self.catalog);
         Arc::new(Edit {
             options: options.unwrap_or_default(),
             merged_with,
+            only_adds_grants: !updates.is_empty() && updates.iter().all(adds_grant),
             describe: Box::new(move |transition| report::describe(&services, catalog, (object, &key), transition)),
             outcome: Default::default(),
         })
     }
+}
+
+fn adds_grant(update: &v1::FieldUpdate) -> bool {
+    update.action == "add" && matches!(update.field.as_str(), "grants.policies" | "grants.roles")
 }
 
 fn call_of(method: &str) -> Result<Call, Status> {

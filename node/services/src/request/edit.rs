@@ -49,6 +49,8 @@ pub struct Edit {
     pub options: v1::EditOptions,
     /// For an update: the view whose object the request was merged with.
     pub merged_with: Option<Arc<View>>,
+    /// It is an update that only adds policies or roles to a login.
+    pub only_adds_grants: bool,
     pub describe: Describe,
     pub outcome: Mutex<Option<EditOutcome>>,
 }
@@ -102,6 +104,7 @@ impl ServiceContext {
                 None if self.conduit.leader_is_current().await => self.view(),
                 None => self.catch_up(caller).await,
             };
+            let command = if edit.only_adds_grants { command.keeping_tokens(&before.state) } else { command };
             let preview = match self.preview(caller, &before, command.clone())? {
                 Ok(preview) => preview,
                 Err(rejection) if edit.options.dry_run => return self.decided(caller, asked, Err(rejection)).await,

@@ -102,6 +102,12 @@ fn lines(report: &v1::EditReport) -> Vec<String> {
         lines.extend(change.gained.iter().map(|permission| format!("  gains {permission}")));
         lines.extend(change.lost.iter().map(|permission| format!("  loses {permission}")));
     }
+    let adds_grant = |change: &v1::FieldChange| {
+        matches!(change.field.as_str(), "grants.policies" | "grants.roles") && !change.added.is_empty()
+    };
+    if report.action == "update" && report.changes.iter().any(adds_grant) {
+        lines.push("applies from the next login".to_owned());
+    }
     lines.extend((report.revoked_tokens > 0).then(|| format!("revoked tokens: {}", report.revoked_tokens)));
     lines.extend(report.remaining.iter().map(|who| format!("remaining {who}")));
     lines.iter().map(|line| format!("  {}", harmless(line))).collect()

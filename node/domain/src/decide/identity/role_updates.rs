@@ -1,13 +1,32 @@
-//! Changes of a role through the Vault API, where the tokens of earlier logins stay valid.
+//! Changes of a login that keep its tokens valid: added policies, and all changes through the Vault API.
 
+use crate::command::Command;
 use crate::decide::{Decided, Desk};
 use crate::event::Event;
-use crate::identity::{IdentityEvent, Issuer, LoginSource, RoleUpdate};
+use crate::identity::{Grants, IdentityCommand, IdentityEvent, Issuer, LoginSource, RoleUpdate};
 use crate::ids::PolicyName;
 use crate::operation::ACL_LEVEL;
+use crate::policy::PolicyView;
 use crate::rejection::Rejection;
+use crate::state::State;
 use crate::token::{Login, Token};
 use std::collections::BTreeSet;
+
+impl Command {
+    /// For a command that only adds policies or roles to a login: the same change without revoking its tokens. A token keeps the policies that
+    /// it was issued with, so a command that adds a deny rule stays as it is.
+    #[must_use]
+    pub fn keeping_tokens(self, state: &State) -> Command {
+        let update = match &self {
+            Command::Identity(command) if state.members.level() >= ACL_LEVEL => as_update(IdentityCommand::clone(command)),
+            _ => None,
+        };
+        match update.filter(|update| adds_no_denial(state, update)) {
+            Some(update) => Command::Identity(Box::new(IdentityCommand::UpdateRole(Box::new(update)))),
+            None => self,
+        }
+    }
+}
 
 impl Desk<'_> {
     /// Decided like the change that revokes tokens, so it needs the same permissions.
@@ -36,18 +55,49 @@ impl Desk<'_> {
         }
     }
 
-    /// Refuses to renew a login by password or certificate whose policies have changed since, as Vault does.
-    pub(super) fn check_policies_unchanged(&self, token: &Token) -> Result<(), Rejection> {
+    /// Refuses to renew a login by password or certificate whose policies have changed since, as Vault does. With `allow_added`, new policies
+    /// without deny rules are no obstacle, so that the token's leases last.
+    pub(super) fn check_policies_unchanged(&self, token: &Token, allow_added: bool) -> Result<(), Rejection> {
         let grants = match (token.login, self.state.identity.login_source(&token.principal)) {
             (Login::Password, Some(LoginSource::User(user))) => &user.grants,
             (Login::Certificate, Some(LoginSource::CertRole(role))) => &role.grants,
             _ => return Ok(()),
         };
-        if named(&grants.policies) == named(&token.policies) {
+        let (granted, held) = (named(&grants.policies), named(&token.policies));
+        let escapes_denial = grants.policies.iter().any(|name| !token.policies.contains(name) && self.state.has_denials(name));
+        if granted == held || (allow_added && granted.is_superset(&held) && !escapes_denial) {
             return Ok(());
         }
         Err(Rejection::invalid("policies have changed, not renewing: log in again"))
     }
+}
+
+/// The inverse of [`RoleUpdate::revoking`].
+fn as_update(command: IdentityCommand) -> Option<RoleUpdate> {
+    use IdentityCommand as C;
+    Some(match command {
+        C::SetUserGrants { name, grants } => RoleUpdate::User { name, grants },
+        C::SetMachineGrants { name, grants } => RoleUpdate::Machine { name, grants },
+        C::PutCertRole { name, names, common_names, grants } => RoleUpdate::CertRole { name, names, common_names, grants },
+        C::PutIssuer(issuer) => RoleUpdate::Issuer(*issuer),
+        C::PutIssuerWithGroups { issuer, groups_claim } => RoleUpdate::IssuerWithGroups { issuer: *issuer, groups_claim },
+        _ => return None,
+    })
+}
+
+fn adds_no_denial(state: &State, update: &RoleUpdate) -> bool {
+    let identity = &state.identity;
+    let (before, after): (Option<&Grants>, &Grants) = match update {
+        RoleUpdate::User { name, grants } => (identity.user(name).map(|user| &user.grants), grants),
+        RoleUpdate::Machine { name, grants } => (identity.machine(name).map(|machine| &machine.grants), grants),
+        RoleUpdate::CertRole { name, grants, .. } => (identity.cert_role(name).map(|role| &role.grants), grants),
+        RoleUpdate::Issuer(issuer) | RoleUpdate::IssuerWithGroups { issuer, .. } => {
+            (identity.issuer(&issuer.name).map(|old| &old.grants), &issuer.grants)
+        }
+    };
+    let Some(before) = before else { return false };
+    let held: Vec<_> = state.policies_of(&before.policies, &before.roles).map(PolicyView::name).collect();
+    state.policies_of(&after.policies, &after.roles).all(|policy| !policy.has_denials() || held.contains(&policy.name()))
 }
 
 /// Without `default`, which a token may lack although its role names it.

@@ -39,17 +39,17 @@ impl Desk<'_> {
 
     pub(super) fn renew_token(&self, accessor: Option<Accessor>, increment_ms: u64) -> Decided {
         let token = self.token_at(accessor.unwrap_or(self.token.accessor))?;
-        self.renew_by(token, increment_ms.min(token.terms.renewal_ms))
+        self.renew_by(token, increment_ms.min(token.terms.renewal_ms), true)
     }
 
     pub(super) fn extend_token(&self, accessor: Option<Accessor>, increment_ms: u64) -> Decided {
         let token = self.token_at(accessor.unwrap_or(self.token.accessor))?;
         let longest_ms = LOGIN_TTL_MS_MAX.max(token.terms.renewal_ms);
-        self.renew_by(token, if self.state.is_periodic(token) { 0 } else { increment_ms.min(longest_ms) })
+        self.renew_by(token, if self.state.is_periodic(token) { 0 } else { increment_ms.min(longest_ms) }, false)
     }
 
-    /// An increment of 0 means one renewal period.
-    fn renew_by(&self, token: &Token, increment_ms: u64) -> Decided {
+    /// An increment of 0 means one renewal period. Clients of the Vault API expect a refusal after any change of policies.
+    fn renew_by(&self, token: &Token, increment_ms: u64, allow_added_policies: bool) -> Decided {
         let now = self.context.stamp;
         if token.terms.renewal_ms == 0 {
             return Err(Rejection::invalid(format!("token {} cannot be renewed: create a new one", token.accessor)));
@@ -57,7 +57,7 @@ impl Desk<'_> {
         if !token.is_valid_at(now) {
             return Err(Rejection::not_found("token", token.accessor));
         }
-        self.check_policies_unchanged(token)?;
+        self.check_policies_unchanged(token, allow_added_policies)?;
         let increment = if increment_ms == 0 { token.terms.renewal_ms } else { increment_ms };
         let parents = token.terms.parent.and_then(|parent| self.state.token_by_accessor(&parent)?.expires);
         // The mount may have been tuned since the token was created.

@@ -418,3 +418,19 @@ fn an_issuer_that_is_updated_keeps_its_tokens_unless_its_keys_change() {
     let world = world.and(done(change("{}"))).when("jwt", lookup_self()).then_is_done();
     world.and(done(change("{ }"))).when("jwt", lookup_self()).then_is_not_authenticated();
 }
+
+#[test]
+fn an_added_policy_keeps_tokens_renewable_unless_it_denies_something() {
+    let add = |policies: &'static [&'static str]| -> Request {
+        Box::new(move |world| {
+            let command = asks(IdentityCommand::SetUserGrants { name: called("ana"), grants: gives(policies) })(world);
+            command.keeping_tokens(&world.state)
+        })
+    };
+    let denial = node_domain::policy::Rule { deny: true, ..rule("read", "*") };
+    let world = given(a_user()).and(members::all_understand(ACL_LEVEL));
+    let world = world.and(done(put_policy("mail", vec![rule("read", "mail/*")]))).and(done(put_policy("fence", vec![denial])));
+    let world = world.when("nobody", with_password("ana")).then_is_done().and(done(add(&["readers", "mail"])));
+    let world = world.when("ana", asks(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 })).then_is_done();
+    world.and(done(add(&["readers", "mail", "fence"]))).when("ana", lookup_self()).then_is_not_authenticated();
+}
