@@ -93,6 +93,23 @@ class Leases(CommandCase):
         self.assertIn("forgot 1 lease", self.sh("holdfast lease revoke --prefix crm/ --forget --yes"))
         self.assertEqual((self.json("holdfast lease list")["leases"], list(self.passwords)), ([], [second["username"]]))
 
+    def test_adding_a_policy_keeps_leases_and_replacing_the_policies_names_them(self):
+        self.sh("holdfast creds role put crm --connection crm --rights-of readers")
+        self.addCleanup(self.sh, "holdfast lease revoke --prefix crm/ --forget --yes; holdfast creds role delete crm")
+        self.sh("holdfast policy put $APP --allow $APP:creds/crm:read && holdfast policy put $APP-more --allow $APP:a:read")
+        self.sh("holdfast policy put $APP-deny --deny $APP:a:read")
+        role = self.json("holdfast machine create $APP --policy $APP")["role_id"]
+        self.sh(
+            f"""set -e; holdfast machine secret-id create $APP --out id
+            holdfast login --machine {role} --secret-id-file id --out machine; holdfast --token-file machine creds create crm"""
+        )
+        (lease,) = self.json("holdfast lease list")["leases"]
+        for flags in ["--policy $APP,$APP-more", "--add-policy $APP-deny"]:
+            (report,) = self.json(f"holdfast machine update $APP {flags} --dry-run")["edits"]
+            self.assertIn(lease["name"], " ".join(report["risks"]))
+        (report,) = self.json("holdfast machine update $APP --add-policy $APP-more")["edits"]
+        self.assertEqual((report["revoked_tokens"], report["risks"]), (0, []))
+
 
 class SchedulesThatNeverRun(CommandCase):
     def test_a_date_that_does_not_exist_is_refused_and_a_rare_one_is_not(self):

@@ -5,6 +5,7 @@
 //! `merge`, and written whole.
 
 mod fields;
+mod leases;
 mod merge;
 mod report;
 mod schema;

@@ -1,6 +1,7 @@
 //! Compares an object before and after an edit.
 
 use super::fields::{self, Field};
+use super::leases;
 use super::schema::{self, Schema, Weakened};
 use ipnet::IpNet;
 use node_domain::glob;
@@ -41,11 +42,14 @@ pub(super) fn describe(
         (catalog.report_access)(transition, &mut report);
         report.revoked_tokens = states[0].token_count().saturating_sub(states[1].token_count()) as u64;
     }
-    if !report.risks.is_empty() {
-        // Without the identities, because tokens come and go while the user decides.
+    // Revoking a token is meant to revoke its leases.
+    let lease_risk = if schema.changes_access && object.kind != ObjectKind::Token { leases::risk(transition) } else { None };
+    if !report.risks.is_empty() || lease_risk.is_some() {
+        // Without the identities and leases, because they come and go while the user decides.
         let confirmed = format!("{:?}", (&report.kind, &report.name, &report.changes, &report.risks));
         report.confirmation = blake3::hash(confirmed.as_bytes()).to_hex()[..16].to_owned();
     }
+    report.risks.extend(lease_risk);
     report
 }
 

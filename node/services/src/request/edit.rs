@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::command::Attempt;
+use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
 use node_domain::{Command, Event, Head, Rejection, State};
 use parking_lot::Mutex;
@@ -36,8 +37,13 @@ impl Transition {
 
     /// Whether the caller had this capability on a system path before the edit.
     pub fn caller_may(&self, capability: Capability, subject: &str) -> bool {
+        self.caller_may_in(capability, None, subject)
+    }
+
+    /// As `caller_may`, in an environment.
+    pub fn caller_may_in(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
         let asking = self.caller.token(&self.before).map(|token| self.caller.asking(&self.before, token));
-        asking.is_ok_and(|asking| self.before.state.judge(&asking, capability, None, subject).is_allowed())
+        asking.is_ok_and(|asking| self.before.state.judge(&asking, capability, environment, subject).is_allowed())
     }
 }
 
