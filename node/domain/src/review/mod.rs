@@ -18,6 +18,9 @@ use rule_use::RuleUse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// Clients enforce a rule with exactly this path, so its use is not in the audit log.
+const OFFLINE_CACHE: &str = "offline-cache";
+
 /// Equal requests that were allowed, as the audit log's index counts them.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
@@ -75,7 +78,8 @@ impl<'a> AccessReview<'a> {
             let Ok(principal) = PrincipalName::parse(requests.actor) else { return };
             self.holders.extend(Holder::of_login(self.state, &principal).map(|holder| (principal, holder)));
         }
-        let needs = needs::of(self.state, requests);
+        let known = self.holders.get(requests.actor);
+        let needs = needs::of(self.state, requests, |need| known.is_some_and(|holder| holder.meets(need)));
         let Some(holder) = self.holders.get_mut(requests.actor) else {
             if !needs.is_empty() && ![FOUNDER, ROOT].contains(&requests.actor) {
                 self.unattributed += requests.count;
@@ -85,7 +89,8 @@ impl<'a> AccessReview<'a> {
         holder.requests += requests.count;
         for (name, (policy, used)) in &mut holder.policies {
             for (at, rule) in policy.rules.iter().enumerate() {
-                for need in needs.iter().filter(|need| need.is_met_by(rule)) {
+                let everything = needs::of_unrestricted(requests.operation, rule);
+                for need in everything.as_ref().unwrap_or(&needs).iter().filter(|need| need.is_met_by(rule)) {
                     used[at] = used[at].with(need.capability.into());
                     let uses = self.uses.entry(name.clone()).or_insert_with(|| vec![RuleUse::default(); policy.rules.len()]);
                     uses[at].add(rule, need);
@@ -110,7 +115,7 @@ impl<'a> AccessReview<'a> {
     pub fn proposal(&self, policy: &Policy) -> Option<Vec<Rule>> {
         let uses = self.uses.get(&policy.name);
         let narrowed = |(at, rule): (usize, &Rule)| match uses {
-            _ if rule.deny => vec![rule.clone()],
+            _ if !is_use_recorded(rule) => vec![rule.clone()],
             Some(uses) => uses[at].narrowed(rule),
             None => Vec::new(),
         };
@@ -131,10 +136,14 @@ impl Holder {
     /// Its allow rules, each reduced to the capabilities that it did not use.
     pub fn unused(&self) -> impl Iterator<Item = (&PolicyName, Rule)> {
         self.policies.iter().flat_map(|(name, (policy, used))| {
-            let allowing = policy.rules.iter().zip(used).filter(|(rule, _)| !rule.deny);
+            let allowing = policy.rules.iter().zip(used).filter(|(rule, _)| is_use_recorded(rule));
             let unused = allowing.map(|(rule, used)| Rule { capabilities: rule.capabilities.without(*used), ..rule.clone() });
             unused.filter(|rule| rule.capabilities != Capabilities::default()).map(move |rule| (name, rule))
         })
+    }
+
+    fn meets(&self, need: &needs::Need) -> bool {
+        self.policies.values().any(|(policy, _)| policy.rules.iter().any(|rule| need.is_met_by(rule)))
     }
 
     /// What the principal gets when it logs in, if it can.
@@ -169,4 +178,8 @@ impl State {
             && generated.is_none_or(|name| self.areas.pipelines.get(&name).is_none())
             && !self.areas.break_glass.profiles().any(|profile| profile.policies.contains(policy))
     }
+}
+
+fn is_use_recorded(rule: &Rule) -> bool {
+    !rule.deny && rule.path.to_string() != OFFLINE_CACHE
 }

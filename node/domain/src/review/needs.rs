@@ -4,8 +4,8 @@ use super::Requests;
 use crate::event::Event;
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
-use crate::policy::vault_settings::besides;
-use crate::policy::{Capability, Rule};
+use crate::policy::vault_settings::{HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS, besides};
+use crate::policy::{Capabilities, Capability, PathPattern, Rule};
 use crate::replay::{Asked, Right};
 use crate::state::State;
 
@@ -38,7 +38,8 @@ impl Need {
     }
 }
 
-pub(super) fn of(state: &State, requests: &Requests<'_>) -> Vec<Need> {
+/// `is_held` says whether a rule of the principal meets a need.
+pub(super) fn of(state: &State, requests: &Requests<'_>, is_held: impl Fn(&Need) -> bool) -> Vec<Need> {
     if let Some(needs) = of_promotion(state, requests) {
         return needs;
     }
@@ -61,6 +62,12 @@ pub(super) fn of(state: &State, requests: &Requests<'_>) -> Vec<Need> {
             Asked::Unknown => at(operation.capability().as_slice(), &None, &Reach::Unknown),
         },
     };
+    // No rule explains why it was allowed, so its object has another name in policies, as connections and read nodes do. Secrets have only one.
+    if !operation.word().starts_with("secret.") && !needs.iter().any(is_held) {
+        for need in &mut needs {
+            need.reach = Reach::Unknown;
+        }
+    }
     let second = |need: &Need| {
         let (Some(environment), Reach::Path(path)) = (&need.environment, &need.reach) else { return None };
         let also = besides(need.capability, environment, path, |setting| state.said_at(environment, setting))?;
@@ -70,7 +77,50 @@ pub(super) fn of(state: &State, requests: &Requests<'_>) -> Vec<Need> {
     needs.extend(seconds);
     needs.extend(at(unnamed_in_environment(operation), &environment, &Reach::Unknown));
     needs.extend(at(unnamed_anywhere(operation), &None, &Reach::Unknown));
+    match operation {
+        // The record does not say whether the token is the caller's own, or an orphan.
+        Operation::TokenCreate => {
+            let home = EnvironmentName::parse(HOME).ok();
+            needs.extend(at(&[Capability::Tokens], &home, &Reach::Path(OWN_TOKENS.to_owned())));
+            for path in [ORPHANS, ORPHANS_APART] {
+                needs.extend(at(&[Capability::Identities], &home, &Reach::Path(path.to_owned())));
+            }
+        }
+        // The request may be for a grant or a policy.
+        Operation::ChangePropose | Operation::ChangeApprove | Operation::ChangeReject | Operation::ChangeApply
+            if environment.is_none() =>
+        {
+            needs.extend(at(&[Capability::Identities, Capability::Policies], &None, &Reach::Unknown));
+        }
+        _ => {}
+    }
     needs
+}
+
+/// What an operation may have needed of a rule that allows everything, if that is all of it: only such a rule lets its holder grant any policy.
+pub(super) fn of_unrestricted(operation: Operation, rule: &Rule) -> Option<Vec<Need>> {
+    use Operation as O;
+    const GRANTING: &[Operation] = &[
+        O::TokenCreate,
+        O::UserCreate,
+        O::UserGrant,
+        O::UserPassword,
+        O::MachineCreate,
+        O::MachineGrant,
+        O::MachineSecretId,
+        O::CertRolePut,
+        O::IssuerPut,
+        O::PipelinePut,
+        O::EntityPut,
+        O::GroupPut,
+        O::RolePut,
+        O::PolicyPut,
+        O::PolicyGrant,
+    ];
+    let allows_all =
+        rule.capabilities.covers(Capabilities::EVERY) && rule.environment.is_none() && rule.path == PathPattern::every();
+    let anywhere = |(capability, _): (Capability, &str)| Need { capability, environment: None, reach: Reach::Unknown };
+    (allows_all && GRANTING.contains(&operation)).then(|| Vec::from(Capability::ALL.map(anywhere)))
 }
 
 /// A promotion needs permissions only in its two environments. `None` for other requests, and for a plan that is no longer stored.
@@ -143,7 +193,7 @@ fn unnamed_anywhere(operation: Operation) -> &'static [Capability] {
     use Capability::{Approve, Audit, Cluster, Create, Delete, Governance, List, Policies, Promote, Read, Update};
     use Operation as O;
     match operation {
-        O::PolicySimulate | O::PolicyReview | O::AuditStreamPut | O::ChangeRead => &[Audit],
+        O::PolicySimulate | O::PolicyReview | O::AuditStreamPut | O::ChangeRead | O::ChangeRuleList => &[Audit],
         O::OffboardRead | O::OffboardApply => &[Capability::Identities, Capability::Tokens, Governance],
         O::StorePut => &[Cluster],
         O::ExposureReport => &[Update],

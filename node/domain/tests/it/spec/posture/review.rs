@@ -84,12 +84,33 @@ fn a_rule_that_is_used_in_many_folders_stays_small() {
     );
 }
 
+#[test]
+fn permissions_that_records_do_not_name_are_kept() {
+    let every = Capability::ALL.map(|(_, word)| word).join(" ");
+    for (operation, environment, subject, kept) in [
+        (Operation::PolicyTest, HOME, "offline-cache", rule("read", "offline-cache")),
+        (Operation::TokenCreate, "", "ana", rule("tokens", "token/create")),
+        (Operation::TokenCreate, "", "ana", rule("identities", "token/create-orphan")),
+        (Operation::ClusterStatus, "", "node-1", rule("cluster", "read-nodes")),
+        (Operation::ConnectionCheck, HOME, "db", rule("governance", "~databases/config/db")),
+        (Operation::UserGrant, "", "bob", rule(&every, "*")),
+    ] {
+        let rules = vec![kept.clone(), rule("delete", "app/*")];
+        let world = given([done(put_policy("staff", rules)), holds_token("ana", &["staff"], 0)]);
+        let mut review = AccessReview::new(&world.state);
+        review.record(&Requests { actor: "ana", operation, environment, subject, version: 0, count: 1 });
+        let proposal = review.proposal(world.state.policy(&policy("staff")).unwrap().for_display()).unwrap();
+        let anywhere = Vec::from_iter(proposal.into_iter().map(|one| text(&Rule { environment: None, ..one })));
+        assert_eq!(anywhere, [text(&kept)]);
+    }
+}
+
 /// A new operation that needs a permission which its record does not name fails here until `review/needs.rs` lists it.
 #[test]
 fn after_its_proposal_is_stored_every_operation_that_was_used_is_still_allowed() {
-    let every = Capability::ALL.map(|(_, word)| word).join(" ");
     let mut world = matrix::full_world().uncompared();
-    world.rule("eve", None, &every, "*", false);
+    // A single rule that allows everything would be kept whole after a grant.
+    world.establish_all([put_policy("of-eve", Vec::from(Capability::ALL.map(|(_, word)| rule(word, "*"))))]);
     world.token_for("root", "eve", vec![policy("of-eve"), policy("shared")], 0);
     let mut broken = Vec::new();
     for operation in Operation::ALL {
