@@ -144,7 +144,12 @@ pub(crate) async fn complete(
     }
     match told_besides(sets, (place, &client.ca_pem), &traded.access).await {
         // It may be about somebody else, whose token was put in place of this one.
-        Ok(more) if more.get("sub") == claims.get("sub") => {
+        Ok(mut more) if more.get("sub") == claims.get("sub") => {
+            let emails = [&more, &*claims].map(|source| source.get("email").and_then(Value::as_str).map(str::to_lowercase));
+            if matches!(&emails, [Some(fetched), Some(signed)] if fetched != signed) {
+                // It is about another address.
+                more.remove("email_verified");
+            }
             for (name, value) in more {
                 claims.entry(name).or_insert(value);
             }
@@ -204,6 +209,8 @@ mod tests {
             (200, given),
             (200, json!({ "sub": "ana", "email": "ana@example.org", "name": "another" })),
             (200, json!({ "sub": "eve", "groups": ["admins"] })),
+            (200, json!({ "sub": "ana", "email": "other@example.org", "email_verified": true })),
+            (200, json!({ "sub": "ana", "email": "Ana@example.org", "email_verified": false })),
         ];
         let (url, asked) = issuer(answers).await;
         let places = PLACES.map(|name| (name.to_owned(), Value::from(url.as_str()))).into_iter().collect();
@@ -224,6 +231,10 @@ mod tests {
         assert_eq!(Value::Object(claims.clone()), json!({ "sub": "ana", "name": "Ana", "email": "ana@example.org" }));
         assert!(!complete(&sets, &client, &traded, &mut claims, &["groups"]).await);
         assert!(!claims.contains_key("groups"), "they are those of somebody else");
+        for verified in [None, Some(false)] {
+            complete(&sets, &client, &traded, &mut claims, &["email_verified"]).await;
+            assert_eq!(claims.get("email_verified").and_then(Value::as_bool), verified);
+        }
         let asked = asked.await.unwrap();
         let basic = base64::engine::general_purpose::STANDARD.encode("hold+fast:s3%3Acret");
         assert!(asked[0].to_lowercase().contains(&format!("authorization: basic {basic}").to_lowercase()), "{}", asked[0]);

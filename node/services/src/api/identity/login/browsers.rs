@@ -6,7 +6,7 @@ use crate::authn::{jwt, own_credentials};
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_domain::identity::{FailedBy, Issuer, IssuerKeys, JwtLogin, LoginCommand, NONCE, OF_BROWSER, Statement};
+use node_domain::identity::{FailedBy, Issuer, IssuerKeys, JwtLogin, LoginCommand, NONCE, OF_BROWSER, Statement, jwt_principal};
 use node_domain::ids::{IdentityName, TokenHash};
 use node_domain::operation::Operation;
 use proto::v1;
@@ -131,8 +131,12 @@ impl LoginService {
         let view = self.0.view();
         let names = issuer.bound_claims.keys().map(String::as_str).chain([shown.named_by.as_str()]);
         let names = names.chain(view.state.identity().groups_claim(&issuer.name)).chain(rules.read_claims()).chain(["email"]);
-        let wanted: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
-        let is_whole = browsers::complete(&authn.key_sets, client, traded, &mut claims, &wanted).await;
+        let mut wanted: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
+        let has_required = wanted.iter().all(|name| jwt::claim(&claims, name).is_some());
+        // Okta has it only in its userinfo. No login fails for the lack of it.
+        wanted.push("email_verified");
+        let is_answered = browsers::complete(&authn.key_sets, client, traded, &mut claims, &wanted).await;
+        let is_whole = has_required || is_answered;
         // That it is the one of this login was checked above.
         claims.insert(NONCE.to_owned(), OF_BROWSER.into());
         let verified = jwt::fitting(issuer, &claims, expires)?;
@@ -143,7 +147,14 @@ impl LoginService {
             return Err(Flaw::Wrong((FailedBy::Claims, format!("the user claim {} is missing: {advice}", shown.named_by))));
         }
         let groups = groups::reported(&view.state, issuer, &claims, is_whole)?;
-        let stated = statement::of_claims(&view.state, (issuer, &rules), &claims, groups);
+        let mut stated = statement::of_claims(&view.state, (issuer, &rules), &claims, groups);
+        if !is_answered && stated.attributes.email_verified.is_none() {
+            // An outage does not undo what the provider last said about this address.
+            let principal = jwt_principal(&issuer.name, &verified.subject).ok();
+            let earlier = principal.and_then(|principal| view.state.areas().people.profile(&principal));
+            let earlier = earlier.filter(|profile| profile.attributes.email.eq_ignore_ascii_case(&stated.attributes.email));
+            stated.attributes.email_verified = earlier.and_then(|profile| profile.attributes.email_verified);
+        }
         Ok((verified, stated, claims))
     }
 }
