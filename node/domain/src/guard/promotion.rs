@@ -238,6 +238,14 @@ impl Promotions {
         Ok(())
     }
 
+    pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, at: &At<'_>, digest: &mut Digest) {
+        let theirs = self.plans().filter(|plan| plan.is_open(at.stamp) && plan.requested_by == *leaver);
+        let ids: Vec<u64> = theirs.map(|plan| plan.id).collect();
+        for id in ids {
+            self.change(id, digest, |plan| plan.state = PromotionState::Cancelled).expect("the promotion exists");
+        }
+    }
+
     pub(super) fn take(&mut self, plan: Arc<Promotion>) {
         self.plans.insert(plan.id, plan);
     }

@@ -12,7 +12,7 @@ use crate::event::Event;
 use crate::identity::{IdentityEvent, user_principal};
 use crate::ids::{PrincipalName, Revision, Stamp};
 use crate::members::MembersEvent;
-use crate::operation::{CREDENTIALS_LEVEL, MAINTENANCE_LEVEL};
+use crate::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, MAINTENANCE_LEVEL};
 use crate::record::At;
 use crate::rotation::RotationEvent;
 use crate::state::State;
@@ -168,6 +168,9 @@ impl State {
 
     fn note_departure(&mut self, principal: &PrincipalName, at: &At<'_>) {
         self.areas.changes.cancel_all_of(principal, at, &mut self.digest);
+        if at.level >= APPROVALS_LEVEL {
+            self.guard.promotions.cancel_all_of(principal, at, &mut self.digest);
+        }
         self.areas.exposures.set_departure(principal, Some(Departure { record: at.seq, is_searched: false }), &mut self.digest);
     }
 

@@ -4,7 +4,7 @@ use super::*;
 use node_domain::command::TokenWish;
 use node_domain::guard::{Difference, DifferenceKind, EnvironmentChange, PromotionItem};
 use node_domain::limits;
-use node_domain::operation::ENTITIES_LEVEL;
+use node_domain::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, ENTITIES_LEVEL};
 
 fn item(world: &World, from: &str, to: &str, kind: DifferenceKind) -> PromotionItem {
     let newest = |environment, at| world.secret_in(environment, at).map_or(0, |secret| secret.newest);
@@ -583,4 +583,17 @@ fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
     let told = newest.state.guard().outbox.sinks_for(AlertKind::ApprovalOutcome, Severity::Note);
     assert_eq!(told.map(|sink| sink.name.to_string()).collect::<Vec<_>>(), ["outcomes"]);
     assert!(notified(upgraded.and(done(needing(0)))).is_empty());
+}
+
+#[test]
+fn a_promotion_is_cancelled_when_its_requester_leaves() {
+    use crate::spec::break_glass::{create_user, disable};
+    for (level, leaver, state) in
+        [(APPROVALS_LEVEL, "ana", "cancelled"), (APPROVALS_LEVEL, "bob", "open"), (CREDENTIALS_LEVEL, "ana", "open")]
+    {
+        let (world, id) = planned();
+        let world = world.and(crate::spec::members::all_understand(level));
+        let world = world.and(done(create_user(leaver, &["of-bob"]))).and(done(disable(leaver)));
+        assert_eq!(word(&world, id), state);
+    }
 }
