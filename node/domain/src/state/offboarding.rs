@@ -7,8 +7,8 @@ use crate::areas::offboarding::{ItemId, ItemKind, OffboardingEvent};
 use crate::event::Event;
 use crate::identity::{IdentityEvent, LoginSource, Wrapped, machine_principal, user_principal};
 use crate::ids::{Accessor, PrincipalName, Stamp};
-use crate::operation::CONTROLS_LEVEL;
-use crate::record::At;
+use crate::operation::{APPROVALS_LEVEL, CONTROLS_LEVEL};
+use crate::record::{At, Digest};
 use crate::token::Token;
 use std::collections::BTreeSet;
 
@@ -72,6 +72,7 @@ impl State {
                 self.mark_owner_deleted(&principal);
             }
             Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { changes, .. })) => {
+                self.track_readmissions(changes, at)?;
                 changes.iter().try_for_each(|change| self.follow_entity_change(change, at))?;
             }
             Event::Area(AreaEvent::Offboarding(event)) => match event {
@@ -93,6 +94,29 @@ impl State {
             for principal in self.areas.entities.principals_below(vec![entry.id]) {
                 self.end_wrappings_by(&principal, at)?;
             }
+        }
+        Ok(())
+    }
+
+    /// A provider may still know a leaver whose disabled entity is removed. They remain a leaver until an entity of theirs is enabled.
+    fn track_readmissions(&mut self, changes: &[Change], at: &At<'_>) -> Result<(), &'static str> {
+        let before = &self.areas.entities;
+        if at.level < APPROVALS_LEVEL || !before.has_disabled() {
+            return Ok(());
+        }
+        let mut logins =
+            before.principals_below(changes.iter().map(Change::id).filter(|id| before.group(*id).is_none()).collect());
+        logins.retain(|login| {
+            before.is_disabled(login)
+                && matches!(self.identity.login_source(login), Some(LoginSource::Issuer(_) | LoginSource::CertRole(_)))
+        });
+        if logins.is_empty() {
+            return Ok(());
+        }
+        let mut after = before.clone();
+        after.change(changes, at.stamp, &mut Digest::idle())?;
+        for login in &logins {
+            self.areas.offboarding.set_readmitted(login, after.of_principal(login).is_none(), &mut self.digest);
         }
         Ok(())
     }

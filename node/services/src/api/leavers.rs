@@ -24,7 +24,7 @@ pub fn known_logins(state: &State) -> BTreeSet<PrincipalName> {
     linked.chain(areas.people.profiles().map(|profile| &profile.principal)).cloned().collect()
 }
 
-/// One login of each person who is disabled or deleted, or whose provider was removed.
+/// One login of each person who is disabled or deleted, or whose provider or disabled entity was removed.
 pub fn all(state: &State) -> Vec<PrincipalName> {
     let known = known_logins(state);
     let (identity, areas) = (state.identity(), state.areas());
@@ -35,6 +35,7 @@ pub fn all(state: &State) -> Vec<PrincipalName> {
         state.display_name(name.as_str()).is_some() && !state.leaver(name).principals.iter().any(|own| state.can_log_in(own))
     };
     let others = known.iter().filter(|name| areas.entities.is_disabled(name) || has_no_login(name)).cloned();
+    let others = others.chain(areas.offboarding.readmitted().cloned());
     let mut seen = BTreeSet::new();
     disabled.chain(deleted).chain(others).filter(|name| seen.insert(state.leaver(name).principals)).collect()
 }

@@ -4,6 +4,7 @@ use super::{ItemId, ItemKind, OffboardingCommand, OffboardingEvent, OffboardingU
 use crate::areas::Area;
 use crate::areas::entities::EntityId;
 use crate::ids::{EnvironmentName, PrincipalName};
+use crate::limits;
 use crate::record::{At, Digest};
 use crate::rejection::Rejection;
 use crate::words::words;
@@ -41,12 +42,13 @@ words! {
     }
 }
 
-/// Invariant: each row refers to an object or alias that exists, so their limits bound these too.
+/// Invariant: each row but `Readmitted` refers to an object or alias that exists, so their limits bound these too.
 #[derive(Clone, Debug, Default)]
 pub struct Offboarding {
     owners: OrdMap<ItemId, Ownership>,
     paused_pipelines: OrdSet<String>,
     stale_aliases: OrdSet<EntityId>,
+    readmitted: OrdSet<PrincipalName>,
 }
 
 /// One row of the state. New kinds are added at the end.
@@ -58,6 +60,8 @@ pub enum OffboardingRow {
     PausedPipeline(String),
     /// The alias of a deleted user, which nobody has written since.
     StaleAlias(EntityId),
+    /// A login that has lost the disabled entity which kept it out. At most `limits::IDENTITIES_MAX` are stored.
+    Readmitted(PrincipalName),
 }
 
 impl Offboarding {
@@ -65,6 +69,11 @@ impl Offboarding {
     #[must_use]
     pub fn is_pipeline_paused(&self, name: &str) -> bool {
         self.paused_pipelines.contains(name)
+    }
+
+    /// The logins whose disabled entity was deleted or unlinked instead of being enabled.
+    pub fn readmitted(&self) -> impl Iterator<Item = &PrincipalName> {
+        self.readmitted.iter()
     }
 
     pub(crate) fn ownership(&self, item: &ItemId) -> Option<&Ownership> {
@@ -104,6 +113,16 @@ impl Offboarding {
         }
     }
 
+    pub(crate) fn set_readmitted(&mut self, login: &PrincipalName, is_readmitted: bool, digest: &mut Digest) {
+        let row = OffboardingRow::Readmitted(login.clone());
+        if self.readmitted.remove(login).is_some() {
+            digest.subtract(Self::ROWS, &row);
+        }
+        if is_readmitted && self.readmitted.len() < limits::IDENTITIES_MAX {
+            self.add(row, digest);
+        }
+    }
+
     fn add(&mut self, row: OffboardingRow, digest: &mut Digest) {
         digest.add(Self::ROWS, &row);
         self.take(row);
@@ -138,7 +157,8 @@ impl Area for Offboarding {
     fn rows(&self) -> impl Iterator<Item = OffboardingRow> + '_ {
         let owners = self.owners.iter().map(|(item, ownership)| OffboardingRow::Owner(item.clone(), ownership.clone()));
         let paused = self.paused_pipelines.iter().cloned().map(OffboardingRow::PausedPipeline);
-        owners.chain(paused).chain(self.stale_aliases.iter().copied().map(OffboardingRow::StaleAlias))
+        let readmitted = self.readmitted.iter().cloned().map(OffboardingRow::Readmitted);
+        owners.chain(paused).chain(self.stale_aliases.iter().copied().map(OffboardingRow::StaleAlias)).chain(readmitted)
     }
 
     fn take(&mut self, row: OffboardingRow) {
@@ -146,6 +166,7 @@ impl Area for Offboarding {
             OffboardingRow::Owner(item, ownership) => self.owners.extend([(item, ownership)]),
             OffboardingRow::PausedPipeline(name) => self.paused_pipelines.extend([name]),
             OffboardingRow::StaleAlias(alias) => self.stale_aliases.extend([alias]),
+            OffboardingRow::Readmitted(login) => self.readmitted.extend([login]),
         }
     }
 

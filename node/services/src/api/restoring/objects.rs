@@ -126,6 +126,7 @@ fn of_area(row: &AreaRow) -> Reported {
         | AreaRow::Posture(PostureRow::Notice(..) | PostureRow::Cycle(_))
         | AreaRow::Protection(ProtectionRow::CountedRead(_) | ProtectionRow::Progress(_))
         | AreaRow::Offboarding(OffboardingRow::Owner(..) | OffboardingRow::PausedPipeline(_) | OffboardingRow::StaleAlias(_))
+        | AreaRow::Offboarding(OffboardingRow::Readmitted(_))
         | AreaRow::BreakGlass(BreakGlassRow::PasswordReset(..) | BreakGlassRow::Incident(_) | BreakGlassRow::Exposure(..))
         | AreaRow::BreakGlass(BreakGlassRow::Action(..) | BreakGlassRow::Credential(..)) => None,
     }

@@ -27,5 +27,6 @@ fn events_and_rows_keep_their_bytes() {
     ];
     let ownership = Ownership { owner: principal("ana"), editor: principal("ben"), is_owner_deleted: true };
     lines.extend(ItemKind::OWNED.map(|kind| row(kind.word(), Row::Owner(ItemId::global(kind, "a"), ownership.clone()))));
+    lines.push(row("Readmitted", Row::Readmitted(principal("jwt/idp/ana"))));
     assert_golden("offboarding", &lines);
 }

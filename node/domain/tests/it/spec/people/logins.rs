@@ -4,7 +4,7 @@ use super::*;
 use node_domain::Event;
 use node_domain::areas::AreaEvent;
 use node_domain::areas::people::PeopleEvent;
-use node_domain::operation::STANDBY_LEVEL;
+use node_domain::operation::{APPROVALS_LEVEL, STANDBY_LEVEL};
 use node_domain::policy::{Conditions, Rule};
 use node_domain::review::{AccessReview, Requests};
 
@@ -185,4 +185,16 @@ fn nothing_about_people_is_recorded_while_an_older_node_is_a_member() {
     let asked = asked.when("nobody", sso("ana"));
     assert!(asked.decision.events.iter().all(|event| event.operation().level() < PEOPLE_LEVEL));
     assert!(matches!(asked.rejection(), node_domain::Rejection::Conflict { .. }));
+}
+
+#[test]
+fn deleting_a_disabled_entity_is_remembered_until_the_person_is_enabled() {
+    let readmitted = |world: &World| Vec::from_iter(world.state.areas().offboarding.readmitted().map(ToString::to_string));
+    let delete = || done(on_entity(ANA, Action::DeleteEntity));
+    let world = company().and(members::all_understand(APPROVALS_LEVEL)).and(done(sso("ana"))).and(delete());
+    assert!(readmitted(&world).is_empty());
+    let world = world.and(done(sso("ana"))).and(done(disable_entity(ANA))).and(delete()).and(done(sso("ana")));
+    assert_eq!(readmitted(&world), [ANA]);
+    let world = world.and(done(disable_entity(ANA))).and(done(on_entity(ANA, Action::PutEntity(EntitySettings::default()))));
+    assert!(readmitted(&world).is_empty());
 }
