@@ -13,9 +13,9 @@ LOGIN = "holdfast login $URL --user $APP --password-file password --ca-file $CA"
 
 
 class SingleSignOn(WorkstationCase):
-    def start_login(self, flags, **variables):
+    def start_login(self, flags, port=0, **variables):
         """Returns the waiting command, and the provider's address that it has printed."""
-        command = [*TIED, "bash", "-c", f"exec holdfast login $URL --mount $APP --callback-port 0 {flags}"]
+        command = [*TIED, "bash", "-c", f"exec holdfast login $URL --mount $APP --callback-port {port} {flags}"]
         pipes = dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE)
         login = self.enterContext(subprocess.Popen(command, cwd=self.home, env=self.variables | variables, text=True, **pipes))
         self.addCleanup(login.kill)
@@ -50,6 +50,9 @@ class SingleSignOn(WorkstationCase):
             self.assertIn("logged in as Ana Lima", said, errors)
             self.assertIn("does not belong to this login", errors)
         self.assertEqual(self.read("page"), "")
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            login, url = self.start_login("--no-browser", taken.getsockname()[1])
+            self.assertIn("logged in as Ana Lima", login.communicate(f"{provider.redirect(url)}\n", timeout=60)[0])
 
     def test_idle_connections_and_other_requests_do_not_end_the_login(self):
         provider = self.add_sso(self.app)
@@ -73,6 +76,7 @@ class SingleSignOn(WorkstationCase):
         self.fails(2, "no LDAP login at the mount ldap", "holdfast login $URL --method ldap --user ana --password-file - <<< a")
         with socket.create_server(("127.0.0.1", 0)) as taken:
             self.fails(2, "is in use", f"{login} {taken.getsockname()[1]}")
+            self.fails(2, "is in use", f"{login} {taken.getsockname()[1]} --no-browser < /dev/null")
         provider.refusal = {"error": "access_denied", "error_description": "not assigned\x1b[2J"}
         self.fails(5, r"access_denied: not assigned\u{1b}[2J", f"{login} 0")
         self.expect("page", "access_denied")

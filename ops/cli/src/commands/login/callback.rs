@@ -58,8 +58,8 @@ impl Listener {
         Ok(Listener { v4, v6, port })
     }
 
-    pub(super) fn redirect_uri(&self) -> String {
-        format!("http://localhost:{}{PATH}", self.port)
+    pub(super) fn port(&self) -> u16 {
+        self.port
     }
 
     /// Waits for the redirect with this `state`. Any web page can send requests to the port, so others do not end the login.
@@ -104,8 +104,12 @@ impl Redirect {
     }
 }
 
-/// Reads addresses from standard input until one has this `state`. Never completes if the input ends before that.
-pub(super) async fn pasted(state: &str, out: &Output) -> Redirect {
+pub(super) fn redirect_uri(port: u16) -> String {
+    format!("http://localhost:{port}{PATH}")
+}
+
+/// Reads addresses from standard input until one has this `state`. `None` if the input ends before that.
+pub(super) async fn pasted(state: &str, out: &Output) -> Option<Redirect> {
     let (sender, mut lines) = mpsc::channel(1);
     // A read cannot be cancelled, so the runtime's own threads would keep the program from ending.
     std::thread::spawn(move || {
@@ -115,12 +119,12 @@ pub(super) async fn pasted(state: &str, out: &Output) -> Redirect {
     while let Some(line) = lines.recv().await {
         let line = line.trim().trim_matches(['"', '\'']);
         match redirect_of(line, state) {
-            Some(url) => return Redirect { url, browser: None },
+            Some(url) => return Some(Redirect { url, browser: None }),
             None if line.is_empty() => {}
             None => out.warn("that address does not belong to this login: paste the whole one that starts with http://localhost"),
         }
     }
-    std::future::pending().await
+    None
 }
 
 pub(super) fn parameter(url: &Url, name: &str) -> String {

@@ -27,7 +27,9 @@ const FAILED: &str = "cannot log in with single sign-on";
 pub(super) struct Flow<'a> {
     api: &'a VaultApi,
     mount: &'a str,
-    listener: Listener,
+    /// Without one, the redirect can only be pasted.
+    listener: Result<Listener, Failure>,
+    redirect_uri: String,
     nonce: String,
     url: Url,
 }
@@ -46,8 +48,8 @@ fn lacks_oidc(response: &Response) -> bool {
 impl<'a> Flow<'a> {
     /// An empty role is the mount's default role.
     pub(super) async fn start(api: &'a VaultApi, mount: &'a str, role: &str, port: u16) -> Result<Flow<'a>, Failure> {
-        let (listener, nonce) = (Listener::bind(port).await?, Uuid::new_v4().to_string());
-        let redirect_uri = listener.redirect_uri();
+        let (listener, nonce) = (Listener::bind(port).await, Uuid::new_v4().to_string());
+        let redirect_uri = callback::redirect_uri(listener.as_ref().map_or(port, Listener::port));
         let request = json!({ "role": role, "redirect_uri": redirect_uri, "client_nonce": nonce });
         let response = api.send(mount, "oidc/auth_url", Some(request)).await?;
         if lacks_oidc(&response) {
@@ -71,22 +73,21 @@ impl<'a> Flow<'a> {
             Failure::new(Exit::Unexpected, FAILED, "the server returned an invalid address for the identity provider")
                 .next("ask an administrator to check the mount's oidc_discovery_url")
         })?;
-        Ok(Flow { api, mount, listener, nonce, url })
+        Ok(Flow { api, mount, listener, redirect_uri, nonce, url })
     }
 
     /// Sends the user to the provider, and returns the server's response to the login. `browser` is the command that opens one.
     pub(super) async fn complete(self, browser: Option<String>, out: &Output) -> Result<Response, Failure> {
         let state = callback::parameter(&self.url, "state");
         let redirect = tokio::select! {
-            received = self.listener.receive(&state) => received?,
-            pasted = self.guide(browser, &state, out) => pasted,
+            received = Self::receive(self.listener, &self.url, browser, out) => received?,
             () = tokio::time::sleep(LOGIN_TIMEOUT) => {
                 let failure = Failure::new(Exit::NotAuthenticated, FAILED, "the login was not completed within ten minutes");
-                let uri = self.listener.redirect_uri();
+                let uri = &self.redirect_uri;
                 return Err(failure.next(format!("try again; if the provider shows an error, check that it allows the redirect URI {uri}")));
             }
         };
-        let outcome = self.exchange(&redirect, &state).await;
+        let outcome = Self::exchange((self.api, self.mount), &self.nonce, &redirect, &state).await;
         let page = match &outcome {
             Ok(_) => "You are logged in to Holdfast. You can close this tab.".to_owned(),
             Err(failure) => failure.to_string(),
@@ -95,13 +96,32 @@ impl<'a> Flow<'a> {
         outcome
     }
 
-    /// Opens the browser. Without one, it asks the user to open the address, and completes when they have pasted the redirect.
-    async fn guide(&self, browser: Option<String>, state: &str, out: &Output) -> Redirect {
-        let url = self.url.as_str();
+    async fn receive(
+        listener: Result<Listener, Failure>,
+        url: &Url,
+        browser: Option<String>,
+        out: &Output,
+    ) -> Result<Redirect, Failure> {
+        let state = callback::parameter(url, "state");
+        match listener {
+            Ok(listener) => tokio::select! {
+                received = listener.receive(&state) => received,
+                Some(pasted) = Self::guide(url.as_str(), browser, &state, out) => Ok(pasted),
+            },
+            Err(failure) if browser.is_some() => Err(failure),
+            Err(failure) => {
+                out.note("the callback port is unavailable, so paste the final address even if the browser is on this machine");
+                Self::guide(url.as_str(), None, &state, out).await.ok_or(failure)
+            }
+        }
+    }
+
+    /// Opens the browser. Without one, it asks the user to open the address, and returns the redirect that they paste.
+    async fn guide(url: &str, browser: Option<String>, state: &str, out: &Output) -> Option<Redirect> {
         if let Some(command) = browser {
             out.note(&format!("complete the login in your browser. If none opens, visit\n\n  {url}\n"));
             match browser::open(&command, url).await {
-                Ok(()) => return std::future::pending().await,
+                Ok(()) => return None,
                 Err(why) => out.warn(&format!("cannot open a browser: {why}")),
             }
         }
@@ -112,8 +132,13 @@ impl<'a> Flow<'a> {
         callback::pasted(state, out).await
     }
 
-    async fn exchange(&self, redirect: &Redirect, state: &str) -> Result<Response, Failure> {
-        let mut path = format!("oidc/callback?state={}&client_nonce={}", escaped(state), self.nonce);
+    async fn exchange(
+        (api, mount): (&VaultApi, &str),
+        nonce: &str,
+        redirect: &Redirect,
+        state: &str,
+    ) -> Result<Response, Failure> {
+        let mut path = format!("oidc/callback?state={}&client_nonce={nonce}", escaped(state));
         for name in ["code", "error", "error_description"] {
             let value = redirect.parameter(name);
             if !value.is_empty() {
@@ -121,7 +146,7 @@ impl<'a> Flow<'a> {
             }
         }
         // The provider's refusal is sent too, so that the operator finds it in the server's log.
-        let response = self.api.send(self.mount, &path, None).await;
+        let response = api.send(mount, &path, None).await;
         let (error, description) = (redirect.parameter("error"), redirect.parameter("error_description"));
         if !error.is_empty() {
             let reason = if description.is_empty() { error } else { format!("{error}: {description}") };
