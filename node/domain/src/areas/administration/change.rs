@@ -160,6 +160,9 @@ impl AdminChange {
             AdminRequest::Edit(edit) => edit.rules.iter().flatten().map(Rule::size_hint).sum(),
             _ => 0,
         };
-        limits::ENTITY_NAME_BYTES_MAX + limits::TEXT_BYTES_MAX + self.request.policies().len() * (limits::NAME_BYTES_MAX + 2) + rules
+        limits::ENTITY_NAME_BYTES_MAX
+            + limits::TEXT_BYTES_MAX
+            + self.request.policies().len() * (limits::NAME_BYTES_MAX + 2)
+            + rules
     }
 }

@@ -128,11 +128,7 @@ pub(in crate::decide) fn why_dependent(
     for name in confirmation::parties(state, &change.request, approver) {
         let party = state.person(&name);
         if let Some(why) = party.why_same(&person) {
-            return Some(format!(
-                "{} cannot vouch for {}, because {why}",
-                state.label(approver),
-                change.request.target().subject()
-            ));
+            return Some(format!("{} cannot vouch for {}, because {why}", state.label(approver), change.request.subject()));
         }
         behind_request.extend(party.possible_users());
     }
@@ -144,7 +140,7 @@ pub(in crate::decide) fn why_dependent(
             || has_token(state, name, now, |token| state.is_unrestricted(token))
     };
     let is_namesake = |token: &Token| state.names_behind(token).iter().any(|name| *name != approver);
-    let mut stored = state.tokens().filter(|token| token.principal == *approver && state.is_good_at(token, now));
+    let mut stored = state.tokens_of(approver).filter(|token| state.is_good_at(token, now));
     if has_nothing_to_gain(approver) && !stored.any(is_namesake) {
         return None;
     }
