@@ -4,6 +4,11 @@ import { defineConfig } from "vite";
 export default defineConfig({
   // A reverse proxy may serve the UI below a path prefix.
   base: "./",
+  // Children as arguments make a smaller bundle than the `children` properties of the automatic runtime.
+  oxc: {
+    jsx: { runtime: "classic", pragma: "_h", pragmaFrag: "_Fragment" },
+    jsxInject: 'import { h as _h, Fragment as _Fragment } from "preact"',
+  },
   build: {
     modulePreload: false,
     assetsInlineLimit: 0,
