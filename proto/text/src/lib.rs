@@ -12,6 +12,7 @@ mod places;
 pub mod samples;
 mod shell;
 mod signs;
+pub mod starters;
 mod syntax;
 
 pub use names::{at_home, nearest, unknown};

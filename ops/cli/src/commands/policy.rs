@@ -72,7 +72,7 @@ pub(crate) enum Command {
     /// List policies.
     #[command(after_help = "Examples:\n  holdfast policy list")]
     List,
-    /// Create the ready-made policies administrator, developer, auditor and application. Existing ones are kept.
+    /// Create the starter policies administrator, developer, auditor and application-ENVIRONMENT. Existing ones are kept.
     #[command(after_help = "Examples:\n  holdfast policy init")]
     Init,
     Grant(grant::Grant),

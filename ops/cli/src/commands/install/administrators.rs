@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, path::Path};
 
 use proto_client::{Client, Token, v1};
+use proto_text::starters;
 use serde::{Deserialize, Serialize};
 use tonic::Code;
 
@@ -63,7 +64,7 @@ async fn set_up(root: &Client, names: &[String]) -> Result<Vec<Invitation>, Fail
 
 async fn invite(root: &Client, name: &str) -> Result<Invitation, Failure> {
     let reset = v1::CreateInvitationRequest { name: name.to_owned(), ..Default::default() };
-    let grants = v1::Grants { policies: vec![defaults::ADMINISTRATOR.to_owned()], ..v1::Grants::from(Given::default()) };
+    let grants = v1::Grants { policies: vec![starters::ADMINISTRATOR.to_owned()], ..v1::Grants::from(Given::default()) };
     let new = v1::CreateInvitationRequest { grants: Some(grants), requires_totp: true, ..reset.clone() };
     let created = match root.invitations().create(new).await {
         Err(error) if error.code == Code::AlreadyExists => root.invitations().create(reset).await,
