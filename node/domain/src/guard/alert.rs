@@ -3,7 +3,7 @@
 use super::sink::{Sink, SinkKind};
 use crate::ids::{PrincipalName, SinkName, Stamp};
 use crate::limits;
-use crate::operation::{CONTROLS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
+use crate::operation::{APPROVALS_LEVEL, CONTROLS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
 use crate::record::{At, Digest};
 use crate::rejection::Rejection;
 use crate::words::words;
@@ -215,7 +215,7 @@ impl Outbox {
     /// The sinks that receive alerts of this kind and severity, by name. Test alerts ignore routing, so that every sink can be tested.
     ///
     /// A request for approval is a note, because nothing is wrong, yet people must see it. It goes wherever warnings go, except to
-    /// pagers, and to every sink that names its kind.
+    /// pagers, and to every sink that names its kind. A sink that names violations gets their notes, unless it is for critical alerts.
     pub fn sinks_for(&self, kind: AlertKind, severity: Severity) -> impl Iterator<Item = &Arc<Sink>> {
         let is_routed =
             move |sink: &Sink| kind == AlertKind::Test || self.routes.get(&sink.name).is_none_or(|kinds| kinds.contains(&kind));
@@ -226,6 +226,7 @@ impl Outbox {
             AlertKind::ApprovalOutcome => {
                 self.routes.contains_key(&sink.name) || (sink.least <= severity && sink.kind != SinkKind::PagerDuty)
             }
+            AlertKind::Violation if self.routes.contains_key(&sink.name) && sink.least < Severity::Critical => true,
             _ => sink.least <= severity,
         };
         self.sinks.values().filter(move |sink| is_important(sink) && is_routed(sink))
@@ -277,7 +278,9 @@ impl Outbox {
         if self.alerts.len() >= limits::ALERTS_MAX {
             self.drop_one(at, digest);
         }
-        let owed: Vec<SinkName> = self.sinks_for(kind, severity).map(|sink| sink.name.clone()).collect();
+        // Earlier releases route violations by severity alone, and every node must fold alike.
+        let is_owed = |sink: &&Arc<Sink>| at.level >= APPROVALS_LEVEL || kind != AlertKind::Violation || sink.least <= severity;
+        let owed: Vec<SinkName> = self.sinks_for(kind, severity).filter(is_owed).map(|sink| sink.name.clone()).collect();
         if at.level >= MAINTENANCE_LEVEL && severity > Severity::Note {
             // A sink may have recovered during its back-off.
             for name in &owed {

@@ -1,8 +1,9 @@
 //! Walls between environments: who is denied something in an environment that they have nothing to do with has crossed a line.
 
 use crate::ids::{EnvironmentName, SecretPath};
+use crate::operation::APPROVALS_LEVEL;
 use crate::policy::{Asking, Capability};
-use crate::rejection::Rejection;
+use crate::rejection::{NO_RULE, Rejection};
 use crate::state::State;
 use crate::token::Token;
 
@@ -36,14 +37,38 @@ pub(crate) fn sharpened(
         && (asking.is_bound_elsewhere(Some(environment)) || !state.acl_reaches(asking.token, environment))
         && state.environments.keys().any(|other| other != environment && state.has_business(asking.token, other));
     if !crosses {
+        let lacks_rule = matches!(&rejection, Rejection::Denied { why, .. } if why == NO_RULE);
+        if lacks_rule
+            && is_stray_read(state, asking.token, &rejection)
+            && let Some(own) = readable_in(state, asking, environment, subject)
+        {
+            return rejection.because(&format!(". Did you mean {own}:{subject}?"));
+        }
         return rejection;
     }
     Rejection::Violation {
         principal: asking.token.principal.to_string(),
         subject: subject.to_owned(),
         environment: environment.to_string(),
-        hint: hint(state, asking, environment, subject),
+        hint: readable_in(state, asking, environment, subject)
+            .map(|own| format!(": the one for {own} is {own}:{subject}"))
+            .unwrap_or_default(),
     }
+}
+
+/// Whether this denies a read in an environment where the token may read nothing, although it may read in another.
+///
+/// A developer who lists and approves in production is an example. That stays a denial, so no detection rule counts it as a violation.
+pub(super) fn is_stray_read(state: &State, token: &Token, rejection: &Rejection) -> bool {
+    let Rejection::Denied { capability, environment, .. } = rejection else { return false };
+    let Ok(asked) = EnvironmentName::parse(environment) else { return false };
+    let reads = |name: &EnvironmentName| state.grants_of(token).estimate_in(name).has(Capability::Read);
+    capability == Capability::Read.word()
+        && state.members().level() >= APPROVALS_LEVEL
+        && state.environments.contains_key(&asked)
+        && !reads(&asked)
+        && !state.acl_reaches(token, &asked)
+        && state.environments.keys().any(reads)
 }
 
 impl State {
@@ -60,8 +85,8 @@ impl State {
 }
 
 /// Where the same path may be read. It tells only what its reader may know anyway, and nothing of what was asked for.
-fn hint(state: &State, asking: &Asking<'_>, asked: &EnvironmentName, subject: &str) -> String {
-    let Ok(path) = SecretPath::parse(subject) else { return String::new() };
+fn readable_in(state: &State, asking: &Asking<'_>, asked: &EnvironmentName, subject: &str) -> Option<EnvironmentName> {
+    let path = SecretPath::parse(subject).ok()?;
     let own = state.environments.iter().find(|(name, home)| {
         *name != asked
             && home.secrets.contains_key(&path)
@@ -69,5 +94,5 @@ fn hint(state: &State, asking: &Asking<'_>, asked: &EnvironmentName, subject: &s
             && state.keys.check_open(name).is_ok()
             && state.authorize(asking, Capability::Read, Some(name), subject.to_owned()).is_ok()
     });
-    own.map(|(name, _)| format!(": the one for {name} is {name}:{path}")).unwrap_or_default()
+    own.map(|(name, _)| name.clone())
 }

@@ -1,5 +1,6 @@
 //! What is noticed about requests as they are decided: violations, bursts of denials, new addresses. It is raised as alerts.
 
+use super::isolation::is_stray_read;
 use crate::decide::Context;
 use crate::decide::areas::{credentials, people};
 use crate::event::Event;
@@ -165,6 +166,13 @@ fn of_rejection(state: &State, now: Stamp, token: Option<&Token>, operation: Ope
             }
             let is_note = is_mistake && !is_persistent;
             alert(state, AlertKind::Violation, if is_note { Severity::Note } else { Severity::Critical }, &concerns, text)
+        }
+        Rejection::Denied { principal, subject, environment, .. }
+            if operation == Operation::SecretRead && token.is_some_and(|token| is_stray_read(state, token, rejection)) =>
+        {
+            // With a subject of its own, it does not count towards a critical alert.
+            let text = format!("{principal} tried to read {subject} in {environment}, where it may read no values");
+            alert(state, AlertKind::Violation, Severity::Note, &format!("{principal} reading in {environment}"), text)
         }
         Rejection::Throttled { what, .. } => {
             let who = token.map_or("an unauthenticated client", |token| token.principal.as_str());

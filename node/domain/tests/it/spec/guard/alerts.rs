@@ -377,3 +377,24 @@ fn a_persons_import_into_a_forbidden_environment_is_a_note_and_minutes_of_writes
     }
     assert_eq!((newest(&world).kind, newest(&world).severity), (AlertKind::Violation, Severity::Critical));
 }
+
+#[test]
+fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
+    use node_domain::operation::APPROVALS_LEVEL;
+    let naming = |name: &'static str, least| {
+        let sink =
+            SinkWish { name: sink_name(name), kind: SinkKind::Log, place: String::new(), sealed: wrapped_key("sink"), least };
+        done(guard(GuardCommand::PutRoutedSink { sink, kinds: vec![AlertKind::Violation] }))
+    };
+    for (level, expected) in [(APPROVALS_LEVEL - 1, ""), (APPROVALS_LEVEL, "security")] {
+        let world = given([
+            crate::spec::members::all_understand(level),
+            done(sink("chat", Severity::Warning)),
+            naming("pager", Severity::Critical),
+            naming("security", Severity::Warning),
+        ]);
+        let raise =
+            GuardUpkeep::Raise { kind: AlertKind::Violation, severity: Severity::Note, subject: "a".into(), text: "b".into() };
+        assert_eq!(owed(&world.when("nobody", upkeep(raise)).then_is_done()).join(" "), expected);
+    }
+}

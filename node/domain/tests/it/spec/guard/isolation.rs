@@ -86,6 +86,24 @@ fn whoever_has_some_business_there_is_only_denied() {
 }
 
 #[test]
+fn a_read_where_one_may_only_list_gets_the_pointer_and_a_note_but_another_folder_is_only_denied() {
+    let attempt = |words: &'static str| {
+        given([
+            crate::spec::members::all_understand(node_domain::operation::APPROVALS_LEVEL),
+            granted_in("staging", "ana", "read", "*"),
+            granted_in("production", "ana", words, "web/*"),
+            added_in("staging", "db/password", 1),
+        ])
+        .when("ana", read("db/password"))
+    };
+    let asked = attempt("list")
+        .then_denies("ana may not read db/password in production: no rule allows it. Did you mean staging:db/password?");
+    assert_eq!(alerts(&asked.world), ["violation note ana reading in production ×1"]);
+    let asked = attempt("read").then_denies("ana may not read db/password in production: no rule allows it");
+    assert!(alerts(&asked.world).is_empty());
+}
+
+#[test]
 fn whoever_has_business_nowhere_or_in_the_system_alone_is_only_denied() {
     given([granted("ana", "tokens audit", "*")])
         .when("ana", read("db/password"))
