@@ -62,7 +62,7 @@ pub(crate) fn secret_ids<'a>(state: &'a State, machine: &'a Machine, now: Stamp)
 }
 
 impl<'a> Holder<'a> {
-    pub(super) fn of_token(state: &'a State, token: &'a Token) -> Holder<'a> {
+    pub(crate) fn of_token(state: &'a State, token: &'a Token) -> Holder<'a> {
         Holder { state, source: Source::Token(token), name: token.principal.to_string(), token: token.clone() }
     }
 
@@ -186,6 +186,11 @@ impl<'a> Holder<'a> {
             }
         }
         all
+    }
+
+    /// The ways in which it has this policy, such as `direct`; empty if it does not.
+    pub(crate) fn ways_to(&self, policy: &str) -> Vec<String> {
+        self.policies().into_iter().find(|(name, _)| name.as_str() == policy).map(|(_, ways)| ways).unwrap_or_default()
     }
 
     /// Its entry, without rules.

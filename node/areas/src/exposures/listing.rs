@@ -103,6 +103,9 @@ fn entry(state: &State, place: ValuePlace<'_>, cause: &ExposureCause, stage: &st
     let objection = state.custody(environment, secret).objection(Trigger::Schedule);
     let stored = STORED_CREDENTIALS.into_iter().find(|(folder, _)| secret.path.as_str().starts_with(folder));
     let objection = objection.map(|why| stored.map_or(why, |(_, remedy)| remedy));
+    let is_protected = state.is_rotation_protected(environment, secret);
+    let objection =
+        objection.or(is_protected.then_some("its folder is protected, so a new value needs `holdfast put --propose`"));
     v1::ExposedValue {
         environment: environment.to_string(),
         path: secret.path.to_string(),

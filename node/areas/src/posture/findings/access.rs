@@ -1,4 +1,4 @@
-//! Findings about policies, and about the identities of the access inventory.
+//! Findings about the identities of the access inventory.
 
 use super::finding::{Finding, Kind, between};
 use super::{Inputs, Survey};
@@ -10,7 +10,7 @@ use node_domain::areas::posture::{Action, Target};
 use node_domain::guard::Severity;
 use node_domain::identity::{User, user_principal};
 use node_domain::ids::Stamp;
-use node_domain::policy::{Capability, PathPattern, Policy, Rule};
+use node_domain::policy::Capability;
 use node_domain::state::Duplicate;
 use node_domain::token::Login;
 use std::collections::BTreeMap;
@@ -19,9 +19,7 @@ use std::collections::BTreeMap;
 const LONG_LIVED_MS: u64 = 32 * DAY_MS;
 /// How long a cluster without users may work with its first root token before health warns.
 const SETUP_MS: u64 = 7 * DAY_MS;
-/// In a newer policy, an unused permission may just not have been needed yet.
-const REVIEW_AFTER_MS: u64 = 30 * DAY_MS;
-const REPLACEMENT: &str = "a replacement for its holder first";
+pub(super) const REPLACEMENT: &str = "a replacement for its holder first";
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let (viewer, state) = (inputs.viewer, inputs.viewer.state());
@@ -57,15 +55,6 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
             let fix = format!("holdfast machine delete {}", role.name);
             Finding::new(Kind::RoleId, Severity::Warning, role.name.as_str(), detail, fix).needs(REPLACEMENT)
         }));
-    }
-    if section(inputs, &[Kind::WidePolicy], ("policies", Capability::Policies), survey) {
-        let visible = state
-            .policies()
-            .map(|policy| &**policy.for_display())
-            .filter(|policy| may(Capability::Policies, policy.name.as_str()));
-        survey
-            .findings
-            .extend(visible.filter(|policy| state.is_reviewable(&policy.name)).filter_map(|policy| wide(policy, viewer.now)));
     }
 }
 
@@ -176,10 +165,10 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
         let name = user_principal(&user.name);
         let history = state.areas().credentials.of(&name);
         if let Some(by) = state.reset_by(&name, None).first() {
-            let detail = format!(
-                "{by} reset this approver's credentials, so both count as one person; see `holdfast user confirm --help`"
-            );
-            findings.push(shared_approver(user, Severity::Warning, detail));
+            let detail = format!("{by} reset this approver's credentials, so both count as one person");
+            let fix = format!("holdfast user confirm {}", user.name);
+            let found = Finding::new(Kind::SharedApprover, Severity::Warning, user.name.as_str(), detail, fix).proposed();
+            findings.push(found.needs("a password of the user's own choice first, then an approval and `holdfast change apply`"));
         } else if history.is_none_or(|history| !history.is_password_own) {
             let chooser = history.and_then(|history| history.reset_by.first()).unwrap_or(&user.created_by);
             by_chooser.entry(chooser).or_default().push(user);
@@ -190,7 +179,7 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
             "{chooser} chose the passwords of {} approvers, and no later change is recorded; each should set their own",
             users.len()
         );
-        findings.extend(users.into_iter().map(|user| shared_approver(user, Severity::Note, detail.clone())));
+        findings.extend(users.into_iter().map(|user| chosen_password(user, detail.clone())));
     }
     findings
 }
@@ -198,39 +187,11 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
 fn likely_duplicate(state: &State, Duplicate { logins: [one, other], reason }: &Duplicate) -> Finding {
     let detail = format!("{} and {} are probably one person, but are not linked: {reason}", state.label(one), state.label(other));
     Finding::new(Kind::LikelyDuplicate, Severity::Warning, one.as_str(), detail, "holdfast entity duplicates".to_owned())
+        .needs("a choice between the two commands that it prints")
 }
 
-fn shared_approver(user: &User, severity: Severity, detail: String) -> Finding {
-    Finding::new(Kind::SharedApprover, severity, user.name.as_str(), detail, format!("holdfast user password {}", user.name))
-}
-
-/// A policy is wide if it allows access to the values of all environments, or reading all of one, without any condition.
-fn wide(policy: &Policy, now: Stamp) -> Option<Finding> {
-    use Capability::{Create, Delete, Destroy, Read, Update};
-    let open =
-        || policy.rules.iter().filter(|rule| !rule.deny && rule.conditions.is_empty() && rule.path == PathPattern::every());
-    let has = |rule: &Rule, any_of: &[Capability]| any_of.iter().any(|capability| rule.capabilities.has(*capability));
-    let everywhere = open().find(|rule| rule.environment.is_none() && has(rule, &[Read, Create, Update, Delete, Destroy]));
-    let rule = everywhere.or_else(|| open().find(|rule| has(rule, &[Read])))?;
-    let (severity, place) =
-        rule.environment.as_ref().map_or((Severity::Warning, "all environments"), |name| (Severity::Note, name.as_str()));
-    let detail = format!("it allows {} on every path of {place}", Vec::from_iter(rule.capabilities.words()).join(", "));
-    // Administrators need permissions that they rarely use, and may be unable to grant themselves a removed one again.
-    let (fix, needs) = if policy.rules.iter().any(|rule| !rule.deny && rule.capabilities.has(Capability::Policies)) {
-        (
-            format!("holdfast policy get {}", policy.name),
-            "narrower policies for daily work; keep this one for a few administrators",
-        )
-    } else if now < policy.updated.plus_ms(REVIEW_AFTER_MS) {
-        (
-            format!("holdfast policy review {}", policy.name),
-            "a month of use, because its proposal removes every unused permission",
-        )
-    } else {
-        (
-            format!("holdfast policy review {} --apply", policy.name),
-            "a review of its proposal, which removes every unused permission",
-        )
-    };
-    Some(Finding::new(Kind::WidePolicy, severity, policy.name.as_str(), detail, fix).needs(needs))
+/// If an administrator set the password again, that would be a reset.
+fn chosen_password(user: &User, detail: String) -> Finding {
+    let fix = format!("holdfast user password {} --current", user.name);
+    Finding::new(Kind::SharedApprover, Severity::Note, user.name.as_str(), detail, fix).needs("that user to run it")
 }

@@ -62,6 +62,11 @@ impl Finding {
         Finding { needs, ..self }
     }
 
+    /// Turns the fix into a change request.
+    pub(super) fn proposed(self) -> Finding {
+        Finding { fix: format!("{} --propose", self.fix), needs: "an approval, and then `holdfast change apply`", ..self }
+    }
+
     /// The subject, with its environment if it has one.
     pub(in crate::posture) fn place(&self) -> String {
         self.environment.as_ref().map_or_else(|| self.subject.clone(), |name| format!("{name}:{}", self.subject))

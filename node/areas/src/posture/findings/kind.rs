@@ -43,6 +43,7 @@ kinds! {
     RootLogin "root-login" None, None;
     NoBackup "no-backup" None, None;
     NoDrill "no-drill" None, None;
+    OutdatedPolicy "outdated-policy" None, None;
     WidePolicy "wide-policy" None, None;
     SharedApprover "shared-approver" None, None;
     TooFewApprovers "too-few-approvers" None, None;

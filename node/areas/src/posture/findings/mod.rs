@@ -9,6 +9,7 @@ mod finding;
 mod health;
 mod kind;
 mod offboarding;
+mod policies;
 mod recovery;
 mod secrets;
 mod subject;
@@ -74,6 +75,7 @@ pub(super) async fn survey(shared: &Shared, viewer: Viewer, scope: Scope) -> Rep
         secrets::check(&inputs, &mut survey);
         access::check(&inputs, &mut survey);
         approvers::check(&inputs, &mut survey);
+        policies::check(&inputs, &mut survey);
         offboarding::check(&inputs, &mut survey);
         deadlines::check(&inputs, &mut survey);
         capacity::check(&inputs, engine.sealing.root_version_count(), &mut survey);

@@ -7,7 +7,7 @@ use node_domain::areas::posture::{Action, Stage, Target};
 use node_domain::decide::Trigger;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{EnvironmentName, Stamp};
-use node_domain::rotation::{self, Home, Phase, When};
+use node_domain::rotation::{self, Alphabet, GeneratorKind, Home, Phase, When};
 use node_domain::secret::{Secret, SecretType, Version};
 use node_domain::{State, limits};
 use proto_text::shell_word;
@@ -23,8 +23,17 @@ pub(super) struct Subject<'a> {
 
 impl Subject<'_> {
     pub(super) fn finding(&self, kind: Kind, severity: Severity, detail: String, fix: String) -> Finding {
-        let needs = if fix.starts_with("holdfast put ") { "the new value" } else { "" };
-        let found = Finding::new(kind, severity, self.secret.path.as_str(), detail, fix).needs(needs);
+        let needs_value = fix.starts_with("holdfast put ") && !fix.contains(" --generate ");
+        let is_write =
+            ["holdfast put ", "holdfast rm ", "holdfast secret metadata "].into_iter().any(|verb| fix.starts_with(verb));
+        let is_protected = is_write && !self.state.areas().changes.covering(self.environment, &self.secret.path).is_empty();
+        let found = Finding::new(kind, severity, self.secret.path.as_str(), detail, fix);
+        let found = match (needs_value, is_protected) {
+            (true, true) => found.proposed().needs("the new value, an approval, and then `holdfast change apply`"),
+            (true, false) => found.needs("the new value"),
+            (false, true) => found.proposed(),
+            (false, false) => found,
+        };
         Finding { environment: Some(self.environment.clone()), owner: self.secret.about.owner.clone(), ..found }
     }
 
@@ -46,11 +55,28 @@ impl Subject<'_> {
 
     /// The command that replaces the value. A random value would be useless for a secret that another system issues.
     pub(super) fn replacement(&self, rotate_flags: &str) -> String {
-        if self.state.custody(self.environment, self.secret).is_rotatable() {
-            self.command("rotate now", rotate_flags)
-        } else {
+        if !self.state.custody(self.environment, self.secret).is_rotatable() {
             self.put("")
+        } else if self.state.is_rotation_protected(self.environment, self.secret) {
+            self.put(&self.generate_flag().unwrap_or_default())
+        } else {
+            self.command("rotate now", rotate_flags)
         }
+    }
+
+    /// The flag by which `put` generates a value like the current one. A pinned value is left to a person.
+    fn generate_flag(&self) -> Option<String> {
+        let generator = &self.rotation().generator_of(self.secret)?.generator;
+        let alphabet = match generator.kind? {
+            GeneratorKind::Token if generator.alphabet == Alphabet::Hex && generator.prefix.is_empty() => "hex",
+            GeneratorKind::Password if generator.classes.symbol => "symbols",
+            GeneratorKind::Password if generator.classes.digit && !generator.classes.lower => "digits",
+            GeneratorKind::Password => "alnum",
+            _ => return None,
+        };
+        let is_free = self.state.custody(self.environment, self.secret).objection(Trigger::Schedule).is_none();
+        (is_free && generator.length > 0 && !self.version.seal.structured)
+            .then(|| format!(" --generate {},{alphabet}", generator.length))
     }
 
     pub(super) fn stuck(&self, now: Stamp) -> Option<Finding> {

@@ -129,8 +129,13 @@ impl State {
     /// Whether this trigger may replace the current value of a secret.
     #[must_use]
     pub fn may_replace(&self, trigger: Trigger, environment: &EnvironmentName, secret: &Secret) -> bool {
-        self.custody(environment, secret).objection(trigger).is_none()
-            && crate::decide::areas::changes::check_rotation(self, environment, secret).is_ok()
+        self.custody(environment, secret).objection(trigger).is_none() && !self.is_rotation_protected(environment, secret)
+    }
+
+    /// Whether a protected folder refuses to rotate a secret, so that a new value must be proposed.
+    #[must_use]
+    pub fn is_rotation_protected(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
+        crate::decide::areas::changes::check_rotation(self, environment, secret).is_err()
     }
 
     /// Whether `rotate now` has to name this secret. A folder, a type or a reader does not select what `--ttl 0s` marks as permanent,

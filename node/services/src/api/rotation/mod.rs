@@ -233,7 +233,7 @@ fn leave_out_pinned(
     command: &mut Result<Command, Rejection>,
 ) -> Vec<v1::RotationRefusal> {
     let why = if message.replaceable_only {
-        "pinned or issued elsewhere: replace it by hand"
+        "pinned, protected or issued elsewhere: replace it by hand"
     } else {
         "pinned: name its path to replace it with a random value"
     };

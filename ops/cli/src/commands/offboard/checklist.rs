@@ -125,6 +125,7 @@ impl Checklist {
                 _ if started.contains(item) || entry.state == "rotating" => return Step::done("rotate", item),
                 ("", Some(why)) => why.clone(),
                 ("", None) => "it changed meanwhile, or the request was full: run this again".to_owned(),
+                (why, _) if why.contains("--propose") => why.to_owned(),
                 (why, _) => format!("it is pinned or issued elsewhere ({why}): replace it by hand, or use --sign-off"),
             };
             Step::failed("rotate", item, why)

@@ -1,0 +1,147 @@
+//! Findings about policies that are too wide, and about outdated starter policies.
+
+use super::access::{REPLACEMENT, section};
+use super::finding::{Finding, Kind};
+use super::{Inputs, Survey};
+use crate::access::holders::{self, Holder, Source};
+use node_domain::areas::posture::limits::DAY_MS;
+use node_domain::guard::Severity;
+use node_domain::ids::{EnvironmentName, Stamp};
+use node_domain::policy::{Capability, PathPattern, Policy, Rule};
+use node_domain::token::Login;
+use proto_text::starters::{self, APPLICATION, DEVELOPER, POLICIES, SESSIONS};
+use std::collections::BTreeSet;
+
+/// In a newer policy, an unused permission may just not have been needed yet.
+const REVIEW_AFTER_MS: u64 = 30 * DAY_MS;
+/// Only a person knows where an application runs, and a guess could cut it off. Without the variable, a shell runs nothing.
+const ENVIRONMENT: &str = "${ENVIRONMENT:?}";
+
+pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
+    let (viewer, state) = (inputs.viewer, inputs.viewer.state());
+    if !section(inputs, &[Kind::WidePolicy, Kind::OutdatedPolicy], ("policies", Capability::Policies), survey) {
+        return;
+    }
+    let all = state.policies().map(|policy| &**policy.for_display());
+    let visible = all.filter(|policy| viewer.may_see(Capability::Policies, policy.name.as_str()));
+    let reviewable = visible.filter(|policy| state.is_reviewable(&policy.name));
+    survey.findings.extend(reviewable.filter_map(|policy| wide(policy, viewer.now)));
+    if inputs.scope.wants(Kind::OutdatedPolicy) {
+        check_starters(inputs, survey);
+    }
+}
+
+/// A stored policy never changes by itself, and one that was edited is its owner's choice.
+fn check_starters(inputs: &Inputs<'_>, survey: &mut Survey) {
+    let (viewer, state) = (inputs.viewer, inputs.viewer.state());
+    let stored = |name: &str| state.policies().map(|policy| &**policy.for_display()).find(|policy| policy.name.as_str() == name);
+    let is_outdated = |name: &str| viewer.may_see(Capability::Policies, name) && stored(name).is_some_and(is_first_edition);
+    if is_outdated(DEVELOPER) {
+        let (environment, path, capability) = SESSIONS;
+        let fix = format!("holdfast policy update {DEVELOPER} --add-allow {environment}:{path}:{capability}");
+        let found = note(DEVELOPER, "its holders cannot start a session with it", fix);
+        let own = viewer.asking().map(|asking| Holder::of_token(state, asking.token));
+        let is_held = own.is_some_and(|own| !own.is_root() && !own.ways_to(DEVELOPER).is_empty());
+        survey.findings.push(if is_held { found.proposed() } else { found });
+    }
+    if !is_outdated(APPLICATION) {
+        return;
+    }
+    if !POLICIES.iter().any(|(name, _)| name.starts_with("application-") && stored(name).is_some()) {
+        let detail = "it reads three environments, and the policies for single ones do not exist yet";
+        return survey.findings.push(note(APPLICATION, detail, "holdfast policy init".to_owned()));
+    }
+    let logins = holders::logins(state).filter_map(|holder| unbound(&holder));
+    survey.findings.extend(logins.filter(|found| viewer.may_see(Capability::Identities, &found.subject)));
+    let tokens = holders::tokens(state, viewer.now).filter_map(|holder| unbound(&holder));
+    survey.findings.extend(tokens.filter(|found| viewer.may_see(Capability::Tokens, &found.subject)));
+}
+
+/// Whether the starter policy of this name has the rule.
+fn is_starter_rule(policy: &Policy, rule: &Rule) -> bool {
+    starter_rules(policy).iter().any(|starter| is_same(rule, starter))
+}
+
+fn starter_rules(policy: &Policy) -> &'static [starters::Rule] {
+    POLICIES.into_iter().find(|(name, _)| *name == policy.name.as_str()).map(|(_, rules)| rules).unwrap_or_default()
+}
+
+fn is_same(rule: &Rule, &(environment, path, capabilities): &starters::Rule) -> bool {
+    let pattern = rule.path.to_string();
+    !rule.deny
+        && rule.conditions.is_empty()
+        && rule.environment.as_ref().map_or("*", EnvironmentName::as_str) == environment
+        && pattern == path
+        && rule.capabilities.words().collect::<BTreeSet<_>>() == capabilities.split(' ').collect::<BTreeSet<_>>()
+}
+
+/// Whether it has exactly the rules that release 0.4.0 gave it.
+fn is_first_edition(policy: &Policy) -> bool {
+    let first = || starter_rules(policy).iter().filter(|starter| **starter != SESSIONS);
+    policy.rules.len() == first().count() && first().all(|starter| policy.rules.iter().any(|rule| is_same(rule, starter)))
+}
+
+/// A program that has `application`, and is not bound to any environment.
+fn unbound(holder: &Holder<'_>) -> Option<Finding> {
+    let (name, environments) = match holder.source {
+        Source::Machine(machine) => (machine.name.as_str(), &machine.grants.environments),
+        Source::CertRole(role) => (role.name.as_str(), &role.grants.environments),
+        Source::Issuer(issuer) => (issuer.name.as_str(), &issuer.grants.environments),
+        Source::Token(token) if token.login == Login::Token => (token.principal.as_str(), &token.terms.environments),
+        _ => return None,
+    };
+    let (kind, ways) = (holder.kind(), holder.ways_to(APPLICATION));
+    if ways.is_empty() || !environments.is_empty() {
+        return None;
+    }
+    let detail = format!("this {kind} has the policy {APPLICATION}, which reads development, staging and production");
+    let flags = match holder.source {
+        Source::Token(token) => {
+            return Some(note(name, &detail, format!("holdfast token revoke {}", token.accessor)).needs(REPLACEMENT));
+        }
+        _ if ways == ["direct"] => format!("--remove-policy {APPLICATION} --add-policy {APPLICATION}-{ENVIRONMENT}"),
+        _ => format!("--bind-env {ENVIRONMENT}"),
+    };
+    let found = note(name, &detail, format!("holdfast {kind} update {name} {flags}"));
+    Some(found.needs("its environment in that variable, and a new login afterwards"))
+}
+
+/// A warning would change the exit code of `posture --fail-on warning` by an upgrade alone.
+fn note(subject: &str, detail: &str, fix: String) -> Finding {
+    Finding::new(Kind::OutdatedPolicy, Severity::Note, subject, detail.to_owned(), fix)
+}
+
+/// A policy is wide if it allows access to the values of all environments, or reading all of one, without any condition.
+/// The rules of starter policies are wide on purpose.
+fn wide(policy: &Policy, now: Stamp) -> Option<Finding> {
+    use Capability::{Create, Delete, Destroy, Read, Update};
+    let open = || {
+        policy.rules.iter().filter(|rule| {
+            !rule.deny && rule.conditions.is_empty() && rule.path == PathPattern::every() && !is_starter_rule(policy, rule)
+        })
+    };
+    let has = |rule: &Rule, any_of: &[Capability]| any_of.iter().any(|capability| rule.capabilities.has(*capability));
+    let everywhere = open().find(|rule| rule.environment.is_none() && has(rule, &[Read, Create, Update, Delete, Destroy]));
+    let rule = everywhere.or_else(|| open().find(|rule| has(rule, &[Read])))?;
+    let (severity, place) =
+        rule.environment.as_ref().map_or((Severity::Warning, "all environments"), |name| (Severity::Note, name.as_str()));
+    let detail = format!("it allows {} on every path of {place}", Vec::from_iter(rule.capabilities.words()).join(", "));
+    // Administrators need permissions that they rarely use, and may be unable to grant themselves a removed one again.
+    let (fix, needs) = if policy.rules.iter().any(|rule| !rule.deny && rule.capabilities.has(Capability::Policies)) {
+        (
+            format!("holdfast policy get {}", policy.name),
+            "narrower policies for daily work; keep this one for a few administrators",
+        )
+    } else if now < policy.updated.plus_ms(REVIEW_AFTER_MS) {
+        (
+            format!("holdfast policy review {}", policy.name),
+            "a month of use, because its proposal removes every unused permission",
+        )
+    } else {
+        (
+            format!("holdfast policy review {} --apply", policy.name),
+            "a review of its proposal, which removes every unused permission",
+        )
+    };
+    Some(Finding::new(Kind::WidePolicy, severity, policy.name.as_str(), detail, fix).needs(needs))
+}
