@@ -10,7 +10,7 @@ use node_domain::ids::PrincipalName;
 use node_domain::operation::Operation;
 use node_domain::state::Duplicate;
 use node_domain::{Command, Rejection, State, limits};
-use node_services::api::{convert, leavers, people};
+use node_services::api::{convert, identity, leavers, people};
 use node_services::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
@@ -58,10 +58,20 @@ impl EntitiesService {
         let page = Page { prefix: &message.prefix, after: &message.cursor, limit: message.limit };
         let show_all = |state: &State, entries: &[&Entry]| {
             let views = Views::of(state);
-            entries.iter().filter_map(|entry| views.entity(entry)).collect()
+            entries.iter().filter_map(|entry| views.entity(entry)).collect::<Vec<_>>()
         };
-        let (entities, next_cursor) = list(&self.0, &caller, &message, page, show_all).await?;
+        let (mut entities, next_cursor) = list(&self.0, &caller, &message, page, show_all).await?;
+        self.add_last_uses(&mut entities).await;
         Ok(v1::ListEntitiesResponse { entities, next_cursor })
+    }
+
+    async fn add_last_uses(&self, entities: &mut [v1::Entity]) {
+        let principals: Vec<String> = entities.iter().flat_map(principals_of).collect();
+        let created_ms = entities.iter().map(|entity| entity.created_at_ms).min();
+        let mut uses = identity::last_uses_of(&self.0, principals, created_ms).await.into_iter();
+        for entity in entities {
+            entity.last_used_at_ms = uses.by_ref().take(principals_of(entity).len()).max().unwrap_or_default();
+        }
     }
 
     async fn delete(&self, call: Call<v1::EntityRequest>) -> Reply<v1::DeleteEntityResponse> {
@@ -152,6 +162,10 @@ impl EntitiesService {
         let name = parsed.as_ref().map(|(name, _)| name.clone()).unwrap_or_default();
         show(&submit(&self.0, caller, message, &name, parsed.map(|(_, action)| action)).await?, &name)
     }
+}
+
+fn principals_of(entity: &v1::Entity) -> Vec<String> {
+    entity.aliases.iter().flat_map(|alias| &alias.principals).cloned().collect()
 }
 
 fn of_people(command: PeopleCommand) -> Command {

@@ -37,6 +37,7 @@ impl Views<'_> {
             version: entry.version,
             created_at_ms: entry.created.as_ms(),
             updated_at_ms: entry.updated.as_ms(),
+            last_used_at_ms: 0,
             warnings: Vec::new(),
             display_name: logins().find_map(|login| self.state.display_name(login.as_str())).unwrap_or_default(),
             profiles: logins().filter_map(|login| self.state.areas().people.profile(login)).map(profile).collect(),

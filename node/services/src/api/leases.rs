@@ -133,7 +133,8 @@ impl LeasesService {
         let is_last = fitting.peek().is_none();
         let next_cursor =
             leases.last().filter(|_| !is_last).map(|last| cursor::encode(state, last.name.clone())).unwrap_or_default();
-        Ok(v1::ListLeasesResponse { leases, next_cursor, index: done.index })
+        let display_names = people::display_names(state, leases.iter().map(|lease| &lease.principal));
+        Ok(v1::ListLeasesResponse { leases, next_cursor, index: done.index, display_names })
     }
 
     async fn renew(&self, call: Call<v1::RenewLeaseRequest>) -> Reply<v1::Lease> {

@@ -257,11 +257,9 @@ impl SecretsService {
         let path = convert::path(&message.path)?;
         let secret = home(&done, &message.environment)?.secret(&path)?;
         let expiry = done.view.state.areas().posture.expiry();
-        Ok(v1::HistoryResponse {
-            secret: Some(convert::show_secret(expiry, secret)),
-            versions: secret.versions.iter().map(|version| convert::show_version(expiry, secret, version)).collect(),
-            index: done.index,
-        })
+        let versions: Vec<_> = secret.versions.iter().map(|version| convert::show_version(expiry, secret, version)).collect();
+        let display_names = super::people::display_names(&done.view.state, versions.iter().map(|version| &version.created_by));
+        Ok(v1::HistoryResponse { secret: Some(convert::show_secret(expiry, secret)), versions, index: done.index, display_names })
     }
 
     async fn rollback(&self, call: Call<v1::RollbackRequest>) -> Reply<v1::PutResponse> {

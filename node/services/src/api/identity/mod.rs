@@ -59,7 +59,7 @@ fn identity(command: IdentityCommand) -> Command {
 }
 
 /// When a token in each of these names was used last, in milliseconds; 0 where none was.
-async fn last_uses_of(door: &ServiceContext, principals: Vec<String>, created_ms: Option<u64>) -> Vec<u64> {
+pub async fn last_uses_of(door: &ServiceContext, principals: Vec<String>, created_ms: Option<u64>) -> Vec<u64> {
     let since = Stamp(created_ms.unwrap_or_default().saturating_mul(1000));
     let uses = last_uses(door, principals.into_iter().map(Whose::Principal).collect(), since).await;
     uses.into_iter().map(convert::show_end).collect()
