@@ -9,6 +9,13 @@ export default defineConfig({
     jsx: { runtime: "classic", pragma: "_h", pragmaFrag: "_Fragment" },
     jsxInject: 'import { h as _h, Fragment as _Fragment } from "preact"',
   },
+  plugins: [
+    {
+      // Vite includes its preloader even with `modulePreload: false`. The only dynamic import has nothing to preload.
+      name: "no-preloader",
+      transform: (_code, id) => (id === "\0vite/preload-helper.js" ? "export const __vitePreload = (load) => load();" : null),
+    },
+  ],
   build: {
     modulePreload: false,
     assetsInlineLimit: 0,

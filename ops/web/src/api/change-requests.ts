@@ -1,7 +1,9 @@
 // Protected folders and change requests.
 import type { Names } from "../components/Person";
+import { knownNames, learnNames } from "../lib/names";
 import { href, navigate } from "../lib/router";
 import { ApiError, call } from "./client";
+import type { Rule } from "./types";
 
 export interface ChangeRule {
   environment: string;
@@ -48,7 +50,20 @@ export interface ChangeRequest {
   items: ChangeItem[];
   rule_before?: ChangeRule;
   rule_after?: ChangeRule;
-  admin?: Partial<Record<"grant" | "delegate", { policies: string[] }>>;
+  /** Earlier releases omit these three. */
+  consequences?: string[];
+  approvers?: string[];
+  can_reveal?: boolean;
+  admin?: Partial<Record<"grant" | "delegate", { policies: string[]; ttl_ms: number }>> & { put_policy?: { rules: Rule[] } };
+}
+
+/** The summary, with the logins of a generated entity in place of its name. The inbox then shows them too. */
+export function summaryOf({ summary, admin }: ChangeRequest): string {
+  const [, before, entity, after, logins] =
+    (admin && /^(.*?)entity\/(entity_[0-9a-f]+)(| .*?); that entity is (.*)/.exec(summary)) ?? [];
+  if (!entity || !logins) return summary;
+  learnNames({ [entity]: logins, ...knownNames.get() });
+  return before + logins + after;
 }
 
 export const needsApproval = (error: unknown): boolean =>

@@ -1,5 +1,6 @@
 // The REST client. The session cookie authenticates it; the page never sees that cookie.
 import { parseExact } from "../lib/json";
+import { learnNames, type Names } from "../lib/names";
 import { createStore } from "../lib/store";
 import type { Value } from "../lib/values";
 import { nodeUrl } from "./address";
@@ -126,7 +127,12 @@ export async function request(method: string, url: string, options: Options = {}
 /** Returns the JSON of a response of the REST API or the Vault API, and shows the warnings of every write. */
 export async function exchange<T>(method: string, url: string, options?: Options): Promise<T> {
   const response = await request(method, url, options);
-  const result = (response.status === 204 ? {} : await response.json()) as T & { warnings?: string[]; edit?: EditReport };
+  const result = (response.status === 204 ? {} : await response.json()) as T & {
+    warnings?: string[];
+    edit?: EditReport;
+    display_names?: Names;
+  };
+  learnNames(result.display_names);
   if (method !== "GET" && !options?.isPreview && result.edit?.applied !== false)
     warn(url.replace(/[?&](require_)?confirmation=.*/, ""), result.warnings ?? []);
   return result;

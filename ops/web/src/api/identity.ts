@@ -1,4 +1,5 @@
 // Entities and groups.
+import type { Names } from "../lib/names";
 import { queryString } from "../lib/router";
 import { api, ApiError, change, get, refresh } from "./client";
 
@@ -27,6 +28,8 @@ interface LoginProfile {
 }
 export interface Entity extends Item {
   display_name: string;
+  /** Only in lists. */
+  last_used_at?: string;
   profiles: LoginProfile[];
   disabled: boolean;
   aliases: { id: string; mount: string; name: string; principals: string[] }[];
@@ -58,6 +61,22 @@ export interface Listing<T> {
   items: T[];
   isComplete: boolean;
 }
+
+/** A first login creates an entity with such a name. */
+export const isGenerated = (entity: string): boolean => /(^|\/)entity_[0-9a-f]+$/.test(entity);
+
+/** The name that an administrator gave it, or else that of its person or its login. */
+export const labelOf = ({ name, display_name, aliases }: Entity): string =>
+  (isGenerated(name) && (display_name || aliases[0]?.name)) || name;
+
+/** The names of entities and of their logins through providers. */
+export const namesOf = (entities: Entity[]): Names =>
+  Object.fromEntries(
+    entities.flatMap((entity) => [
+      [entity.name, labelOf(entity)],
+      ...entity.profiles.map(({ principal }) => [principal, entity.display_name]),
+    ]),
+  );
 
 const PAGES_MAX = 20;
 

@@ -13,6 +13,8 @@ export type Propose = (change: object) => Promise<string>;
 interface Props extends Omit<FormDialogProps, "onSubmit"> {
   /** The secrets that it changes, as far as they are known before the form is submitted. */
   places?: { environment: string; path: string }[];
+  /** The user may propose the change, but not make it. */
+  mustPropose?: boolean;
   /** Gets `propose` if the change needs approval. */
   onSubmit: (values: FormValues, propose?: Propose) => Promise<string | undefined>;
 }
@@ -20,7 +22,7 @@ interface Props extends Omit<FormDialogProps, "onSubmit"> {
 export const ReasonField = () => <Field label="Reason" name="reason" hint="Shown to the approvers. Do not include a secret." />;
 
 /** A form for a change that may need approval. If only the cluster's refusal shows that, the form keeps its input. */
-export function ChangeDialog({ places = [], onSubmit, submit, children, ...dialog }: Props) {
+export function ChangeDialog({ places = [], mustPropose, onSubmit, submit, children, ...dialog }: Props) {
   const { principal } = useViewer().token;
   const [wasRefused, setRefused] = useState(false);
   // A break-glass grant needs no approval.
@@ -28,7 +30,7 @@ export function ChangeDialog({ places = [], onSubmit, submit, children, ...dialo
   const applies = (rule: ChangeRule) =>
     !rule.exceptions.includes(principal) &&
     places.some(({ environment, path }) => environment === rule.environment && path.startsWith(rule.folder));
-  const isProposal = wasRefused || rules?.some(applies);
+  const isProposal = mustPropose || wasRefused || rules?.some(applies);
   async function send(form: FormValues) {
     if (isProposal) return onSubmit(form, (change) => propose(change, form.text("reason")));
     try {
@@ -45,7 +47,7 @@ export function ChangeDialog({ places = [], onSubmit, submit, children, ...dialo
       {isProposal && (
         <>
           <Notice tone="info" title="This change needs approval">
-            <p>The folder is protected. Nothing changes until the request is approved and applied.</p>
+            <p>Nothing changes until the request is approved and applied.</p>
           </Notice>
           <ReasonField />
         </>

@@ -1,6 +1,7 @@
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { lastEdit, question, type EditReport } from "../api/edits";
 import { sentence } from "../lib/format";
+import { WithNames } from "./Person";
 import { Message } from "./Text";
 
 function Changes({ report }: { report: EditReport }) {
@@ -12,7 +13,9 @@ function Changes({ report }: { report: EditReport }) {
   return (
     <ul>
       {lines.map((line) => (
-        <li key={line}>{line}</li>
+        <li key={line}>
+          <WithNames text={line} />
+        </li>
       ))}
     </ul>
   );

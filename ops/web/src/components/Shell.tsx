@@ -1,8 +1,11 @@
 // What surrounds every page: navigation, the account, and banners.
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { loadInbox, waitingCount } from "../api/approvals";
+import { list, namesOf } from "../api/identity";
 import { logOut, useViewer } from "../api/session";
-import { asError } from "../lib/hooks";
+import { asError, useQuery } from "../lib/hooks";
+import { isNameMissing, knownNames, learnNames } from "../lib/names";
 import { href, route } from "../lib/router";
 import { Banners } from "./Banners";
 import { DialogHost } from "./Dialog";
@@ -76,6 +79,35 @@ export function Brand() {
   );
 }
 
+/** Counts what the user can approve. Every request is an audit record, so it loads again for another section instead of polling. */
+function ApprovalCount() {
+  useQuery("inbox", loadInbox);
+  const waiting = waitingCount.use();
+  return waiting > 0 ? (
+    <span class="badge warn" title="Waiting for you">
+      {waiting}
+    </span>
+  ) : null;
+}
+
+/** Looks up missing names once, if the user may. The next user of this tab gets none of them. */
+function useDirectory(): void {
+  const { token, may, mayUse } = useViewer();
+  const isWanted = isNameMissing.use() && may("identities") && mayUse("identities", "entity/");
+  useEffect(() => {
+    learnNames({ [token.principal]: token.display_name ?? "" });
+    return () => knownNames.set({});
+  }, []);
+  useEffect(() => {
+    // Without the names, pages show principals.
+    if (isWanted)
+      list("entities").then(
+        ({ items }) => learnNames(namesOf(items)),
+        () => undefined,
+      );
+  }, [isWanted]);
+}
+
 function Sidebar() {
   const { segments } = route.use();
   const { token, may, environments } = useViewer();
@@ -106,6 +138,7 @@ function Sidebar() {
                 <a key={page} href={href(page)} aria-current={page === (segments[0] ?? "") ? "page" : undefined}>
                   <Icon name={icon} />
                   {label}
+                  {page === "approvals" && <ApprovalCount key={segments[0]} />}
                 </a>
               ))}
           </div>
@@ -139,6 +172,7 @@ function Sidebar() {
 }
 
 export function Shell({ children }: { children: ComponentChildren }) {
+  useDirectory();
   return (
     <div class="shell">
       <Sidebar />

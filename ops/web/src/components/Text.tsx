@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { dateTime, duration, isProduction, relative } from "../lib/format";
 import { useNow } from "../lib/hooks";
 import { Icon } from "./Icon";
+import { WithNames } from "./Person";
 
 export type Tone = "good" | "warn" | "bad" | "info" | "plain";
 
@@ -98,7 +99,7 @@ export function Message({ text }: { text: string }) {
             {part}
           </code>
         ) : (
-          part
+          <WithNames key={index} text={part} />
         ),
       )}
     </>

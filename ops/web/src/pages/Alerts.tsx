@@ -4,6 +4,7 @@ import type { Alert } from "../api/types";
 import { ActionButton, DialogButton, FormDialog } from "../components/Dialog";
 import { Choice, Field, type FormValues } from "../components/Form";
 import { Card, Empty, Page } from "../components/Layout";
+import { Person } from "../components/Person";
 import { Loaded, Requires } from "../components/Problem";
 import { Table } from "../components/Table";
 import { Badge, Message, Time } from "../components/Text";
@@ -52,7 +53,9 @@ function AlertList() {
               Last: ({ last_at }) => <Time at={last_at} />,
               Actions: ({ id, acknowledged_by }) =>
                 acknowledged_by ? (
-                  <span class="muted">acknowledged by {acknowledged_by}</span>
+                  <span class="muted">
+                    acknowledged by <Person principal={acknowledged_by} />
+                  </span>
                 ) : (
                   <ActionButton label="Acknowledge" about={`alert ${id}`} run={() => acknowledge(id)} />
                 ),

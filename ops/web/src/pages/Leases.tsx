@@ -3,6 +3,7 @@ import { useViewer } from "../api/session";
 import { ActionButton, DialogButton, FormDialog } from "../components/Dialog";
 import { EnvironmentSwitch, useEnvironment } from "../components/Environments";
 import { Card, Empty, Notice, Page } from "../components/Layout";
+import { Person } from "../components/Person";
 import { Loaded, Requires } from "../components/Problem";
 import { Table } from "../components/Table";
 import { Badge, Time } from "../components/Text";
@@ -68,7 +69,7 @@ function LeaseList({ environment }: { environment: string }) {
             empty={empty}
             columns={{
               Lease: ({ name }) => <span class="path">{name}</span>,
-              "Held by": ({ principal }) => principal,
+              "Held by": ({ principal }) => <Person principal={principal} />,
               "Database user": ({ username, connection }) => (
                 <>
                   <code>{username}</code>

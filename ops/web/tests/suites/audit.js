@@ -95,6 +95,9 @@ scenario("a period is summarized and exported, and a spreadsheet would run nothi
   const tab = await open();
   await tab.go("audit/reports");
   await tab.sees(/A lockout lasts \d+m/);
+  await tab.row(/second factor exception/);
+  await tab.row(/policy root exception/);
+  await tab.row(/protected secrets were approved/);
   await tab.sees("holdfast audit report --framework soc2");
   await tab.isAccessibleText();
   const exported = async (format) => readFileSync(await downloadOf(tab, `Export as ${format}`), "utf8");

@@ -67,15 +67,24 @@ scenario(
     const { text, url, severity } = await eventually(() => notifications.find(({ kind }) => kind === "approval"));
     assert.match(text, /^ana@example.org.*OPS-7/);
     assert.deepEqual([severity, new URL(url).hash], ["note", new URL(ana.page.url()).hash]);
+    await ana.click("Reveal");
+    await ana.row(/planted-old.*planted-new/);
+    await ana.go("secrets/production");
+    await ana.row(/gateway pending/);
+    await ana.page.getByTitle("Changes need approval").waitFor();
+    await ana.page.getByRole("link", { name: /^#\d+, / }).click();
     const ben = await logIn("ben", "approve", "approvals");
+    await ben.page.getByRole("link", { name: "Approvals 1" }).waitFor();
     await picture(ben, "change-inbox");
     await ben.page.getByRole("row", { name: "ana@example.org" }).getByRole("link").click();
     await ben.row(/payments\/gateway.*Changed: key/);
     assert.deepEqual(await actionsOf(ben), ["Reject", "Approve"]);
+    await ben.sees("Can approve");
+    assert.equal(await ben.page.getByRole("button", { name: "Reveal" }).count(), 0);
     assert.doesNotMatch((await ben.page.content()) + text, /planted/);
     await picture(ben, "change-review");
     await ben.click("Approve");
-    await ben.sees("Its requester can apply it now");
+    await ben.sees("can apply it now");
     assert.deepEqual(await cluster.read("production", "payments/gateway"), before);
 
     await ana.page.reload();
@@ -84,6 +93,15 @@ scenario(
     await ana.row(/v1 to v2/);
     await picture(ana, "change-applied");
     assert.deepEqual(await cluster.read("production", "payments/gateway"), { ...before, key: "planted-new" });
+    await ana.go("approvals");
+    await ana.row(/OPS-7.*applied/);
+
+    const { display_names } = await cluster.api("GET /environments/production/history/payments/gateway");
+    assert.deepEqual(Object.values(display_names), ["ana@example.org (oidc)"]);
+    const admin = await open();
+    await admin.go("access/people");
+    assert.match(await admin.page.locator("tbody").innerText(), /^\s*ana@example.org.*ben@example.org/s);
+    assert.equal(await admin.page.locator("tbody time").count(), 2, "both were active");
   },
   { start: () => Cluster.start(1, { 1: ["http.public_url=https://localhost"] }, { isEmpty: true }) },
 );
@@ -148,6 +166,29 @@ scenario("changes: no page offers an action to a person who may only look", asyn
   assert.doesNotMatch(await tab.page.locator(".sidebar").innerText(), /Alerts|Audit log|Snapshots/);
 });
 
+scenario("changes: a user proposes a value that they may not write, and an edit of a policy that they hold", async (open) => {
+  await cluster.api("PUT /policies/held", {
+    rules: [rule("*", "*", "policies"), rule("production", "*", "list promote"), rule("development", "*", "read list")],
+  });
+  await cluster.api("POST /users", {
+    name: "holder",
+    password: cluster.password,
+    grants: { policies: ["held"], ttl_ms: 600_000 },
+  });
+  const tab = await open("holder");
+  await tab.go("secrets/production/orders/database");
+  await tab.click("Propose a value");
+  await tab.submit("Request approval", { "Key 1": "host", "Value of host": "db" });
+  await tab.click("Cancel the request");
+  await tab.sees("This request is cancelled");
+  await tab.go("access/policies/held");
+  for (const label of ["Add rule", "Save policy", "Request approval"]) await tab.click(label);
+  await tab.submit("Request approval");
+  await tab.sees("Proposed rules");
+  await tab.click("Cancel the request");
+  await tab.sees("This request is cancelled");
+});
+
 scenario("changes: a user requests a policy for a limited time, and an administrator approves", async (open) => {
   await cluster.api("PUT /policies/incident", { rules: [rule("production", "orders/*", "read")] });
   await cluster.api("POST /users", {
@@ -164,6 +205,7 @@ scenario("changes: a user requests a policy for a limited time, and an administr
   await ada.go("approvals");
   await ada.page.getByRole("row", { name: "INC-12" }).getByRole("link").click();
   await ada.page.getByRole("link", { name: "incident", exact: true }).waitFor();
+  await ada.sees(/Access lasts\s*4h/);
   await inspect(ada, "grant-review");
   await ada.click("Approve");
   await ada.click("Apply");

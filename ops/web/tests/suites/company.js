@@ -93,7 +93,7 @@ async function decidesAboutDuplicates(admin) {
   await admin.submit("Link");
   await admin.gone("Likely duplicates");
   await admin.go("access/entities");
-  await admin.page.getByRole("link", { name: "ana@example.org" }).click();
+  await admin.page.getByRole("link", { name: /^ana@example.org/ }).click();
   await admin.row(/Ana Example.*proved.*mfa/);
   await inspect(admin, "person");
   await admin.click("Offboard");

@@ -51,9 +51,10 @@ scenario("identity: a user gets access through an entity and a group, and a conf
   await tab.go("access/groups");
   await tab.sees("1 member");
   await tab.isAccessibleText();
-  await tab.click("Entities");
-  await tab.fill({ "Search entities": "newcomer" });
+  await tab.click("People");
+  await tab.fill({ "Search people": "newcomer" });
   await tab.sees(entity);
+  assert.equal(await tab.page.getByRole("row", { name: "newcomer" }).count(), 1, "a linked user has one row");
   await tab.isAccessibleText();
   await tab.click(entity);
   await tab.click("Disable");

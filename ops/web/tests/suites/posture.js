@@ -11,6 +11,7 @@ scenario("the posture lists a reused value without showing it, and says what a u
   const tab = await open();
   const find = watch(tab);
   await tab.go("posture");
+  await tab.sees(/reused: \d+ finding/);
   await tab.page.getByLabel("Kind").selectOption("reused");
   await tab.click("Filter");
   await Promise.all([tab.sees("holdfast posture --kind reused"), tab.sees("twin/key"), tab.sees(MARKUP)]);

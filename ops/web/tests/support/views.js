@@ -38,7 +38,6 @@ export async function views(cluster) {
     ["sso", "access/sso"],
     ["inventory", "access/inventory"],
     ["machines", "access/machines"],
-    ["entities", "access/entities"],
     ["groups", "access/groups"],
     ["groups-map", "access/groups", "Map a group"],
     ["tokens", "access/tokens"],

@@ -1,19 +1,17 @@
 import { useViewer } from "../../api/session";
 import { Page, Tabs } from "../../components/Layout";
 import { Requires } from "../../components/Problem";
-import { Entities } from "../identity/Entities";
 import { Groups } from "../identity/Groups";
 import { AccessInventory } from "./AccessInventory";
 import { Machines } from "./Machines";
+import { PeopleList } from "./PeopleList";
 import { Policies, Roles } from "./Policies";
 import { Sso } from "./Sso";
 import { Tokens } from "./Tokens";
-import { Users } from "./Users";
 
 const SECTIONS = [
-  { name: "Users", command: "holdfast user list", capability: "identities", List: Users },
+  { name: "People", command: "holdfast user list; holdfast entity list", capability: "identities", List: PeopleList },
   { name: "Machines", command: "holdfast machine list", capability: "identities", List: Machines },
-  { name: "Entities", command: "holdfast entity list", capability: "identities", List: Entities },
   { name: "Groups", command: "holdfast group list", capability: "identities", List: Groups },
   { name: "Tokens", command: "holdfast token list", capability: "tokens", List: Tokens },
   { name: "Roles", command: "holdfast role list", capability: "policies", List: Roles },
@@ -25,7 +23,8 @@ const SECTIONS = [
 export function Access({ tab, query }: { tab?: string; query: URLSearchParams }) {
   const { may } = useViewer();
   const allowed = SECTIONS.filter(({ capability }) => may(capability));
-  const section = SECTIONS.find(({ name }) => name.toLowerCase() === tab) ?? allowed[0] ?? SECTIONS[0];
+  const wanted = tab === "users" || tab === "entities" ? "people" : tab;
+  const section = SECTIONS.find(({ name }) => name.toLowerCase() === wanted) ?? allowed[0] ?? SECTIONS[0];
   const { command, capability, List } = section;
   const offered = SECTIONS.filter((other) => other === section || allowed.length === 0 || allowed.includes(other));
   return (

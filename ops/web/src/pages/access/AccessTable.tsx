@@ -13,7 +13,7 @@ import { queryString } from "../../lib/router";
 import { download } from "../../lib/values";
 import { AccessRules } from "./RuleLines";
 
-interface AccessEntry {
+export interface AccessEntry {
   kind: string;
   name: string;
   display_name: string;
@@ -39,8 +39,8 @@ const SECOND_FACTORS: Record<string, string> = {
   unknown: "second factor unknown",
 };
 
-async function load(path: string) {
-  const lines = await collect<Line>(path);
+export async function loadAccess(filters: Record<string, string>) {
+  const lines = await collect<Line>(`/audit/access${queryString({ ...filters, limit: ENTRIES_MAX })}`);
   const summary = lines.at(-1)?.summary;
   if (!summary) throw new Error("The node did not finish its answer. Try again.");
   return { entries: lines.flatMap(({ entry }) => entry ?? []), coverage: summary.coverage };
@@ -76,7 +76,7 @@ function Identity({ name, display_name, kind, accessor, blocked, root, administr
 }
 
 export function AccessTable({ filters }: { filters: Record<string, string> }) {
-  const query = useQuery(`/audit/access${queryString({ ...filters, limit: ENTRIES_MAX })}`, load);
+  const query = useQuery(queryString(filters), () => loadAccess(filters));
   return (
     <Loaded query={query}>
       {({ entries, coverage }) => (

@@ -1,8 +1,12 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { api, get, ignoreStatus } from "../../api/client";
+import { needsApproval, propose } from "../../api/change-requests";
+import { api, ApiError, get, ignoreStatus } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { Policy, Rule } from "../../api/types";
 import { putIfVersion } from "../../api/unchanged";
+import { ReasonField } from "../../components/ChangeDialog";
+import { DialogButton, FormDialog } from "../../components/Dialog";
+import type { FormValues } from "../../components/Form";
 import { Icon } from "../../components/Icon";
 import { Card, Notice, Page } from "../../components/Layout";
 import { Loaded, Problem } from "../../components/Problem";
@@ -26,6 +30,24 @@ const rulesToEdit = ({ version, rules }: Policy): Rule[] => (version > 0 ? rules
 /** The saved policy, or version 0 if there is none. */
 async function load(name: string): Promise<Policy> {
   return (await get<Policy>(api`/policies/${name}`).catch(ignoreStatus(404))) ?? { name, version: 0, rules: [] };
+}
+
+/** Offered when the cluster refuses to save, as it does for a policy that the user holds. */
+function ProposeButton({ name, version, rules, onProposed }: Policy & { onProposed: () => void }) {
+  async function submit(form: FormValues) {
+    const put_policy = { name, rules, expect: version ? { version } : { absent: true } };
+    const confirmation = await propose({ admin: { put_policy } }, form.text("reason"));
+    onProposed();
+    return confirmation;
+  }
+  return (
+    <DialogButton label="Request approval" kind="primary">
+      <FormDialog title={`New version of ${name}`} submit="Request approval" onSubmit={submit}>
+        <RuleLines rules={rules} />
+        <ReasonField />
+      </FormDialog>
+    </DialogButton>
+  );
 }
 
 function Editor({ initial }: { initial: Policy }) {
@@ -60,6 +82,11 @@ function Editor({ initial }: { initial: Policy }) {
     setSaved(current);
     setRows(rulesToEdit(current).map(row));
   }
+  function dropDraft() {
+    drafts.delete(draft);
+    setRows(saved.rules.map(row));
+  }
+  const isRefused = needsApproval(action.error) || (action.error instanceof ApiError && action.error.status === 403);
   return (
     <div class="two-columns">
       <div class="stack">
@@ -73,6 +100,7 @@ function Editor({ initial }: { initial: Policy }) {
           />
         ))}
         <Problem error={action.error} />
+        {isRefused && isEdited && <ProposeButton {...saved} rules={rules} onProposed={dropDraft} />}
         {hasConflict && (
           <Notice
             tone="warn"

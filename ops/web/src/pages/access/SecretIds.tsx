@@ -1,6 +1,7 @@
 import { api, change } from "../../api/client";
 import { CloseButton, Dialog, DialogButton, FormDialog } from "../../components/Dialog";
 import { Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Time } from "../../components/Text";
@@ -30,7 +31,9 @@ export function SecretIds({ machine }: { machine: string }) {
               Created: ({ created_at, created_by }) => (
                 <>
                   <Time at={created_at} />
-                  <small class="muted">by {created_by}</small>
+                  <small class="muted">
+                    by <Person principal={created_by} />
+                  </small>
                 </>
               ),
               Expires: ({ expires_at }) => <Time at={expires_at} />,

@@ -1,3 +1,4 @@
+import { useViewer } from "../../api/session";
 import { Page, Tabs } from "../../components/Layout";
 import { BreakGlassList } from "./BreakGlassList";
 import { ChangeRequests } from "./ChangeRequest";
@@ -14,6 +15,7 @@ const SECTIONS = [
 ] as const;
 
 export function Approvals({ tab }: { tab: string }) {
+  const { token } = useViewer();
   const { command, List } = SECTIONS.find(({ name }) => name.toLowerCase() === tab) ?? SECTIONS[0];
   return (
     <Page
@@ -24,6 +26,7 @@ export function Approvals({ tab }: { tab: string }) {
     >
       <Tabs label="Approvals" items={SECTIONS.map(({ name }) => [name, `#/approvals/${name.toLowerCase()}`])} current={tab} />
       <List />
+      {tab === "inbox" && <ChangeRequests by={token.principal} />}
     </Page>
   );
 }

@@ -1,27 +1,34 @@
-import type { ChangeItem, ChangeRequest, ChangeRule } from "../../api/change-requests";
+import { summaryOf, type ChangeItem, type ChangeRequest, type ChangeRule } from "../../api/change-requests";
 import { api } from "../../api/client";
 import { useViewer } from "../../api/session";
 import { Card, Empty, Facts, Notice, Page } from "../../components/Layout";
-import { People, Person } from "../../components/Person";
+import { People, Person, WithNames } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Message, Time } from "../../components/Text";
-import { bytes, count, shell } from "../../lib/format";
+import { bytes, count, duration, shell } from "../../lib/format";
 import { usePolled, useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { GrantList } from "../access/Grants";
+import { RuleLines } from "../access/RuleLines";
 import { AdminRequestButtons } from "./AdminRequests";
+import { ChangeValues } from "./ChangeValues";
 import { ChangedFields, Progress, RequestActions } from "./RequestParts";
 
-export function ChangeRequests() {
+const OWN_SHOWN = 5;
+
+/** With `by`, only the latest requests of that principal, if there are any. */
+export function ChangeRequests({ by }: { by?: string }) {
   const query = useQuery<{ requests: ChangeRequest[] }>("/changes");
+  const own = query.data?.requests.filter(({ requested_by }) => requested_by === by).slice(-OWN_SHOWN) ?? [];
+  if (by && own.length === 0) return null;
   return (
-    <Card title="Change requests" actions={<AdminRequestButtons />}>
+    <Card title={by ? "Your latest requests" : "Change requests"} actions={!by && <AdminRequestButtons />}>
       <Loaded query={query}>
         {({ requests }) => (
           <Table
             label="List of change requests"
-            rows={requests.toReversed()}
+            rows={(by ? own : requests).toReversed().map((request) => ({ ...request, summary: summaryOf(request) }))}
             empty={
               <Empty icon="approvals" title="No change requests">
                 Editing a secret in a protected folder creates one.
@@ -31,12 +38,17 @@ export function ChangeRequests() {
               Request: ({ id, summary, reason }) => (
                 <>
                   <a href={href(`approvals/changes/${id}`)}>
-                    #{id}, {summary}
+                    #{id}, <WithNames text={summary} />
                   </a>
                   <small class="muted">{reason}</small>
                 </>
               ),
-              State: ({ state }) => <Badge>{state}</Badge>,
+              State: ({ state, rejection_reason }) => (
+                <>
+                  <Badge>{state}</Badge>
+                  <small class="muted">{rejection_reason}</small>
+                </>
+              ),
               By: ({ requested_by, display_names }) => <Person principal={requested_by} names={display_names} />,
               Requested: ({ created_at }) => <Time at={created_at} />,
             }}
@@ -60,14 +72,24 @@ function NextStep(request: ChangeRequest) {
   if (state === "approved")
     return (
       <Notice tone="info" title="Approved, but not applied yet">
-        <p>{allowed.includes("apply") ? "Choose Apply to make the change." : "Its requester can apply it now."}</p>
+        <p>
+          {allowed.includes("apply")
+            ? "Choose Apply to make the change."
+            : "Someone with permission to make the change can apply it now."}
+        </p>
+      </Notice>
+    );
+  if (actions.length === 0)
+    return (
+      <Notice tone={state === "applied" ? "good" : "warn"} title={`This request is ${state}`}>
+        {state !== "applied" && <p>Nothing was changed.</p>}
       </Notice>
     );
   if (state !== "open" || allowed.includes("approve")) return null;
   const whyNot = actions.find(({ action }) => action === "approve")?.why_not ?? "";
   return (
     <Notice tone="info" title="Waiting for another person's approval">
-      <p>{allowed.includes("cancel") ? "Once it is approved, you can apply it here." : <Message text={whyNot} />}</p>
+      <p>{allowed.includes("cancel") ? "Once it is approved, it can be applied here." : <Message text={whyNot} />}</p>
     </Notice>
   );
 }
@@ -76,22 +98,31 @@ const ruleText = ({ approvals, exceptions }: ChangeRule) =>
   count(approvals, "approval") + (exceptions.length > 0 ? `, except for ${exceptions.join(", ")}` : "");
 
 function Summary(request: ChangeRequest) {
-  const { display_names: names, rule_before, rule_after, lapsed_approvals, closed_by } = request;
+  const { display_names: names, rule_before, rule_after, lapsed_approvals, closed_by, approvers, admin } = request;
   const { may } = useViewer();
-  const policies = (request.admin?.grant ?? request.admin?.delegate)?.policies;
+  const policies = (admin?.grant ?? admin?.delegate)?.policies;
   return (
     <Card title="Request" actions={<Badge>{request.state}</Badge>}>
-      <p class="sentence">{request.summary}</p>
+      <p class="sentence">
+        <WithNames text={summaryOf(request)} />
+      </p>
       <Facts
         items={{
           "Rule before": rule_before && ruleText(rule_before),
           "Rule after": rule_after ? ruleText(rule_after) : rule_before && "no protection",
           "Policies to review": policies && may("policies") && <GrantList policies={policies} />,
+          "Proposed rules": admin?.put_policy && <RuleLines rules={admin.put_policy.rules} />,
+          "Access lasts":
+            admin?.grant && (admin.grant.ttl_ms ? duration(admin.grant.ttl_ms) : <Badge tone="warn">permanently</Badge>),
           Reason: request.reason,
           "Requested by": <Person principal={request.requested_by} names={names} />,
           Approvals: <Progress {...request} />,
           "No longer valid": lapsed_approvals.length > 0 && <People principals={lapsed_approvals} names={names} />,
-          Expires: request.actions.length > 0 && <Time at={request.expires_at} />,
+          "Can approve":
+            request.state === "open" &&
+            approvers &&
+            (approvers.length > 0 ? <People principals={approvers} names={names} /> : "nobody who has logged in"),
+          "Request expires": request.actions.length > 0 && <Time at={request.expires_at} />,
           "Closed by": closed_by && <Person principal={closed_by} names={names} />,
           "Rejected because": request.rejection_reason,
         }}
@@ -102,7 +133,7 @@ function Summary(request: ChangeRequest) {
 
 function Differences({ items }: { items: ChangeItem[] }) {
   return (
-    <Card title="What changes" actions={<span class="muted">Values are never shown</span>}>
+    <Card title="What changes">
       <Table
         label="Differences"
         rows={items}
@@ -152,7 +183,7 @@ export function ChangeRequestPage({ id }: { id: string }) {
             url={url}
             environment={data.environment}
             allowed={allowedOf(data)}
-            effect={data.summary}
+            effect={summaryOf(data)}
           />
         )
       }
@@ -162,8 +193,18 @@ export function ChangeRequestPage({ id }: { id: string }) {
         {(request) => (
           <>
             <NextStep {...request} />
+            {request.consequences?.[0] && (
+              <Notice tone="warn" title="If it is applied">
+                {request.consequences.map((text) => (
+                  <p key={text}>
+                    <Message text={text} />
+                  </p>
+                ))}
+              </Notice>
+            )}
             <Summary {...request} />
             {request.items.length > 0 && <Differences items={request.items} />}
+            {request.can_reveal && <ChangeValues url={url} />}
           </>
         )}
       </Loaded>

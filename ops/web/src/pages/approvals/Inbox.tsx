@@ -1,9 +1,10 @@
-import { api, change, get, getAsSelf } from "../../api/client";
+import { loadInbox } from "../../api/approvals";
+import { api, change, get } from "../../api/client";
 import type { ApprovalItem } from "../../api/types";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
-import { Person, type Names } from "../../components/Person";
+import { Person, WithNames } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Tags, Time } from "../../components/Text";
@@ -59,7 +60,7 @@ function EmergencyActions(item: ApprovalItem) {
 }
 
 export function Inbox() {
-  const query = useQuery<{ items: ApprovalItem[]; display_names: Names }>("/approvals", getAsSelf, 10_000);
+  const query = useQuery("inbox", loadInbox, 10_000);
   return (
     <Card title="Waiting">
       <Loaded query={query}>
@@ -81,7 +82,7 @@ export function Inbox() {
               ),
               Request: ({ summary, reason }) => (
                 <>
-                  {summary}
+                  <WithNames text={summary} />
                   <small class="muted">{reason}</small>
                 </>
               ),

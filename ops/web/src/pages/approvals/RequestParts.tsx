@@ -5,7 +5,7 @@ import { change } from "../../api/client";
 import { reloadViewer } from "../../api/session";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
 import { Field } from "../../components/Form";
-import { People, type Names } from "../../components/Person";
+import { People, WithNames, type Names } from "../../components/Person";
 import { Tags } from "../../components/Text";
 
 interface ActionsProps {
@@ -46,7 +46,9 @@ export function RequestActions({ noun, url, environment, allowed, effect }: Acti
       {allowed.includes("apply") && (
         <DialogButton label="Apply" kind="primary">
           <FormDialog title={`Apply the ${noun}?`} submit="Apply" environment={environment} onSubmit={apply}>
-            <p class="sentence">{effect}</p>
+            <p class="sentence">
+              <WithNames text={effect} />
+            </p>
           </FormDialog>
         </DialogButton>
       )}

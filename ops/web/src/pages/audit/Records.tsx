@@ -1,7 +1,7 @@
 import type { AuditRecord } from "../../api/types";
 import { CloseButton, closeDialog, Dialog, openDialog } from "../../components/Dialog";
 import { Empty, Facts } from "../../components/Layout";
-import { Person } from "../../components/Person";
+import { Person, WithNames } from "../../components/Person";
 import { Table } from "../../components/Table";
 import { Badge, EnvironmentBadge } from "../../components/Text";
 import { dateTime } from "../../lib/format";
@@ -67,9 +67,10 @@ export function Records({ records }: { records: AuditRecord[] }) {
         Time: ({ stamp }) => <time dateTime={stamp}>{dateTime(stamp)}</time>,
         Actor: ({ actor, actor_name }) => <Person principal={actor} name={actor_name} />,
         Operation: ({ operation }) => <code>{operation}</code>,
-        Subject: ({ environment, subject }) => (
+        Subject: ({ environment, subject, actor, actor_name }) => (
           <>
-            <EnvironmentBadge name={environment} /> {subject}
+            <EnvironmentBadge name={environment} />{" "}
+            {environment ? subject : <WithNames text={(subject === actor && actor_name) || subject} />}
           </>
         ),
         Outcome: ({ outcome }) => <Badge>{outcome}</Badge>,

@@ -2,7 +2,7 @@ import { Table } from "../../components/Table";
 import { Badge, Message } from "../../components/Text";
 import { number } from "../../lib/format";
 
-/** One of the server's tests for a report. */
+/** One of the tests for a report. */
 export interface ControlCheck {
   name: string;
   examined: number;
@@ -22,6 +22,9 @@ const ASSERTIONS: Record<string, string> = {
   lockout: "A lockout lasts at least 30 minutes",
   leavers: "Former users left nothing active",
   rotation: "No rotation is overdue",
+  "second-factors": "People log in with a second factor",
+  "root-logins": "No login or token has the policy root",
+  "change-approvals": "Changes of protected secrets were approved",
 };
 
 function Verdict({ check, isComplete }: { check: ControlCheck; isComplete: boolean }) {

@@ -13,6 +13,7 @@ import { number, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href, navigate, queryString } from "../../lib/router";
 import { AuditPage } from "./AuditPage";
+import { approvalCheck, identityChecks } from "./checks";
 import { exportRecords } from "./export";
 import { RecordButton } from "./Records";
 import { type ControlCheck, ReportChecks } from "./ReportChecks";
@@ -52,7 +53,10 @@ async function summarize(period: Period) {
     for (const { operation, outcome, count } of page.groups)
       counts.set(operation, { ...counts.get(operation), [outcome]: (counts.get(operation)?.[outcome] ?? 0) + count });
     from_seq = page.next_seq;
-    if (from_seq === 0) return { rows: [...counts].toSorted(byAttention), coverage: first.coverage, checks: first.checks };
+    if (from_seq > 0) continue;
+    const approvals = approvalCheck((operation) => counts.get(operation)?.done ?? 0);
+    const checks = [...(first.checks ?? []), ...(await identityChecks(period.to)), approvals];
+    return { rows: [...counts].toSorted(byAttention), coverage: first.coverage, checks };
   }
 }
 
@@ -85,7 +89,7 @@ function Summary(period: Period) {
         {({ rows, coverage, checks }) => (
           <div class="stack">
             <CoverageNotice coverage={coverage} />
-            {checks && <ReportChecks checks={checks} isComplete={coverage?.complete === true} />}
+            <ReportChecks checks={checks} isComplete={coverage?.complete === true} />
             <Table
               label="Records by operation and outcome"
               isNarrow

@@ -1,5 +1,5 @@
 import { api, call, change, refresh } from "../../api/client";
-import { create } from "../../api/identity";
+import { create, isGenerated } from "../../api/identity";
 import { useViewer } from "../../api/session";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Card } from "../../components/Layout";
@@ -7,7 +7,6 @@ import { Person } from "../../components/Person";
 import { Problem } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { useQuery } from "../../lib/hooks";
-import { isGenerated } from "./parts";
 
 interface Login {
   principal: string;
@@ -57,7 +56,7 @@ function Actions(duplicate: Duplicate) {
             {person(joining)} and {person(kept)} become one entity. Both logins get the access of this entity and its groups, and
             offboarding covers both.
           </p>
-          {joining.entity && <p>The entity {joining.entity} is deleted, with its own policies. This cannot be undone.</p>}
+          {joining.entity && <p>The entity of {person(joining)} is deleted, with its own policies. This cannot be undone.</p>}
         </FormDialog>
       </DialogButton>
       <DialogButton label="Different people" about={about}>

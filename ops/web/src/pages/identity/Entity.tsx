@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 import { api, change } from "../../api/client";
-import { formSaver, update, type Entity } from "../../api/identity";
+import { formSaver, labelOf, update, type Entity } from "../../api/identity";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty, Facts, Notice, Page } from "../../components/Layout";
@@ -11,7 +11,7 @@ import { shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { GrantList } from "../access/Grants";
-import { DeleteAndLeave, GroupLinks, labelOf, metadataFact } from "./parts";
+import { DeleteAndLeave, GroupLinks, metadataFact } from "./parts";
 import { policiesOf, PolicyFields } from "./PolicyFields";
 import { Profiles } from "./Profiles";
 
@@ -44,13 +44,15 @@ function Actions(entity: Entity) {
       <DeleteAndLeave
         collection="entities"
         name={name}
+        label={label}
         effect="Its logins lose the access that it and its groups give. They can still log in."
       />
     </>
   );
 }
 
-function Logins({ name, aliases }: Entity) {
+function Logins(entity: Entity) {
+  const [{ name, aliases }, label] = [entity, labelOf(entity)];
   const link = (form: FormValues) =>
     change("POST", api`/entity-aliases/${name}`, { principal: form.text("principal") }).then(() => "Linked the login.");
   const unlink = (id: string) => () =>
@@ -60,13 +62,13 @@ function Logins({ name, aliases }: Entity) {
   const actions = (
     <>
       <DialogButton label="Merge">
-        <FormDialog title={`Merge another entity into ${name}`} submit="Merge" isDangerous onSubmit={merge}>
+        <FormDialog title={`Merge another entity into ${label}`} submit="Merge" isDangerous onSubmit={merge}>
           <Field label="Other entity" name="source" required />
           <p>Its logins and group memberships move here. Then it is deleted, with its own policies. This cannot be undone.</p>
         </FormDialog>
       </DialogButton>
       <DialogButton label="Link a login" icon="plus" kind="primary">
-        <FormDialog title={`Link a login to ${name}`} submit="Link" onSubmit={link}>
+        <FormDialog title={`Link a login to ${label}`} submit="Link" onSubmit={link}>
           <Field
             label="Principal"
             name="principal"
@@ -95,7 +97,7 @@ function Logins({ name, aliases }: Entity) {
           Actions: (alias) => (
             <DialogButton label="Unlink" about={alias.name}>
               <FormDialog title={`Unlink ${alias.name}?`} submit="Unlink" isDangerous onSubmit={unlink(alias.id)}>
-                <p>This login loses the access of {name} and its groups at once.</p>
+                <p>This login loses the access of {label} and its groups at once.</p>
               </FormDialog>
             </DialogButton>
           ),
@@ -155,7 +157,7 @@ export function EntityPage({ name }: { name: string }) {
       title={title}
       crumbs={[
         ["Access", "#/access"],
-        ["Entities", "#/access/entities"],
+        ["People", "#/access/people"],
       ]}
       command={shell`holdfast entity get ${name}`}
     >

@@ -1,5 +1,5 @@
 import { api } from "../../api/client";
-import { list, update, type Group } from "../../api/identity";
+import { labelOf, list, update, type Group } from "../../api/identity";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty, Facts, Page } from "../../components/Layout";
@@ -12,10 +12,11 @@ import { useQuery } from "../../lib/hooks";
 import { GrantList } from "../access/Grants";
 import { EditGroupDialog } from "./GroupDialog";
 import { ProviderGroup } from "./Groups";
-import { DeleteAndLeave, GroupLinks, labelOf, loginsOf, metadataFact, pageOf } from "./parts";
+import { DeleteAndLeave, GroupLinks, loginsOf, metadataFact, pageOf } from "./parts";
 
 interface Member {
   name: string;
+  label: string;
   field: "members" | "subgroups";
 }
 
@@ -38,14 +39,14 @@ function AddButton({ group, field }: { group: string; field: Member["field"] }) 
   );
 }
 
-function RemoveButton({ group, name, field }: Member & { group: string }) {
+function RemoveButton({ group, name, label, field }: Member & { group: string }) {
   async function submit() {
     await update("groups", group, (current) => ({ [field]: current[field].filter((other) => other !== name) }));
-    return `Removed ${name} from ${group}.`;
+    return `Removed ${label} from ${group}.`;
   }
   return (
-    <DialogButton label="Remove" about={name}>
-      <FormDialog title={`Remove ${name} from ${group}?`} submit="Remove" isDangerous onSubmit={submit}>
+    <DialogButton label="Remove" about={label}>
+      <FormDialog title={`Remove ${label} from ${group}?`} submit="Remove" isDangerous onSubmit={submit}>
         <p>It loses the access of this group at once.</p>
       </FormDialog>
     </DialogButton>
@@ -55,15 +56,17 @@ function RemoveButton({ group, name, field }: Member & { group: string }) {
 function Members({ name: group, members, subgroups, external }: Group) {
   const entities = useQuery(members.length > 0 ? "entities" : null, () => list("entities")).data?.items ?? [];
   const logins = new Map(entities.map((entity) => [entity.name, loginsOf(entity)]));
-  const names = Object.fromEntries(entities.map((entity) => [entity.name, labelOf(entity)]));
+  const names = new Map(entities.map((entity) => [entity.name, labelOf(entity)]));
   const rows = [
-    ...subgroups.map((name): Member => ({ name, field: "subgroups" })),
-    ...members.map((name): Member => ({ name, field: "members" })),
+    ...subgroups.map((name): Member => ({ name, label: name, field: "subgroups" })),
+    ...members
+      .map((name): Member => ({ name, label: names.get(name) ?? name, field: "members" }))
+      .sort((a, b) => a.label.localeCompare(b.label)),
   ];
   const columns: Columns<Member> = {
-    Name: ({ name, field }) => (
+    Name: ({ name, label, field }) => (
       <a href={pageOf(field === "members" ? "entities" : "groups", name)}>
-        <Person principal={name} names={field === "members" ? names : undefined} />
+        <Person principal={name} name={label} />
       </a>
     ),
     Kind: ({ field }) => (field === "members" ? "entity" : "subgroup"),

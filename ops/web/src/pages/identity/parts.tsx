@@ -9,12 +9,6 @@ import { href, navigate } from "../../lib/router";
 /** The name is one segment, because it may contain slashes anywhere. */
 export const pageOf = (collection: Collection, name: string): string => `#/access/${collection}/${encodeURIComponent(name)}`;
 
-/** A first login creates an entity with such a name. */
-export const isGenerated = (entity: string): boolean => /(^|\/)entity_[0-9a-f]+$/.test(entity);
-
-/** The name that an administrator gave it, or else that of its person. */
-export const labelOf = ({ name, display_name }: Entity): string => (isGenerated(name) && display_name) || name;
-
 /** An entity that a login created has a generated name, so people know it by these. */
 export const loginsOf = ({ aliases, profiles }: Entity): string[] =>
   aliases.map(({ name, mount, principals }) => {
@@ -50,15 +44,25 @@ export function Truncation({ items, isComplete }: Listing<unknown>) {
 }
 
 /** Returns to the list, because the deleted item has no page. */
-export function DeleteAndLeave({ collection, name, effect }: { collection: Collection; name: string; effect: string }) {
+export function DeleteAndLeave({
+  collection,
+  name,
+  label = name,
+  effect,
+}: {
+  collection: Collection;
+  name: string;
+  label?: string;
+  effect: string;
+}) {
   async function submit() {
     await call("DELETE", api`/${collection}/${name}`);
     navigate(href(`access/${collection}`));
-    return `Deleted ${name}.`;
+    return `Deleted ${label}.`;
   }
   return (
     <DialogButton label="Delete">
-      <FormDialog title={`Delete ${name}?`} submit="Delete" isDangerous onSubmit={submit}>
+      <FormDialog title={`Delete ${label}?`} submit="Delete" isDangerous onSubmit={submit}>
         <p>{effect}</p>
       </FormDialog>
     </DialogButton>

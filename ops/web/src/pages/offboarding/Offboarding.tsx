@@ -1,8 +1,10 @@
 import { useEffect, useState } from "preact/hooks";
 import { api, change } from "../../api/client";
+import { isGenerated } from "../../api/identity";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field } from "../../components/Form";
 import { Card, Empty, Notice, Page } from "../../components/Layout";
+import { WithNames } from "../../components/Person";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Message, Tags } from "../../components/Text";
@@ -105,7 +107,9 @@ function Holdings(inventory: Inventory) {
         columns={{
           Item: ({ id, detail }) => (
             <>
-              <strong>{id}</strong>
+              <strong>
+                <WithNames text={id} />
+              </strong>
               <small class="muted">
                 <Message text={detail} />
               </small>
@@ -145,7 +149,7 @@ function Contents({ name, onLabel }: { name: string; onLabel: (label: string) =>
         <>
           {inventory.display_name && (
             <p>
-              In the audit log: <Tags items={inventory.principals} />
+              In the audit log: <Tags items={inventory.principals.filter((principal) => !isGenerated(principal))} />
             </p>
           )}
           <Holdings {...inventory} />

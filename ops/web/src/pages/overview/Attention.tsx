@@ -3,7 +3,7 @@ import type { Viewer } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import type { Alert, ApprovalItem, BreakGlassRequest } from "../../api/types";
 import { Card, Empty } from "../../components/Layout";
-import { nameOf, type Names } from "../../components/Person";
+import { nameOf, WithNames, type Names } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Badge, toneOf, type Tone } from "../../components/Text";
 import { count, dateTime } from "../../lib/format";
@@ -150,7 +150,9 @@ export function Attention() {
               {items.map((item, index) => (
                 <li key={index}>
                   <Badge tone={item.tone}>{item.label}</Badge>
-                  <a href={item.href}>{item.text}</a>
+                  <a href={item.href}>
+                    <WithNames text={item.text} />
+                  </a>
                 </li>
               ))}
             </ul>

@@ -1,6 +1,7 @@
 import { api, change } from "../../api/client";
 import { ActionButton } from "../../components/Dialog";
 import { Card, Empty, Facts, Notice, Page } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, EnvironmentBadge, Tags, Time } from "../../components/Text";
@@ -134,7 +135,7 @@ function Contents({ id }: { id: string }) {
               <Facts
                 items={{
                   Started: <Time at={cycle.phases[0]?.at} />,
-                  By: cycle.scheduled ? "the schedule" : cycle.started_by,
+                  By: cycle.scheduled ? "the schedule" : <Person principal={cycle.started_by} />,
                   "Audit records": cycle.phases.map(({ record }) => record).join(", "),
                   "Kept as standing rules": cycle.kept.length > 0 && <Tags items={cycle.kept} />,
                   "Dropped standing rules": cycle.dropped.length > 0 && <Tags items={cycle.dropped} />,

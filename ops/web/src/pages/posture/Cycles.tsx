@@ -3,6 +3,7 @@ import { change } from "../../api/client";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Checkbox, Checkboxes, Field, type FormValues } from "../../components/Form";
 import { Card, Empty, Facts } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Tags, Time } from "../../components/Text";
@@ -140,7 +141,7 @@ function Contents() {
                 ),
                 Started: ({ phases, scheduled, started_by }) => (
                   <>
-                    <Time at={phases[0]?.at} /> by {scheduled ? "the schedule" : started_by}
+                    <Time at={phases[0]?.at} /> by {scheduled ? "the schedule" : <Person principal={started_by} />}
                   </>
                 ),
                 "Last phase": ({ phase }) => phase,

@@ -5,6 +5,7 @@ import { CoverageNotice, type Coverage } from "../../components/Coverage";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Checkboxes, Field } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, EnvironmentBadge, Message } from "../../components/Text";
@@ -109,7 +110,11 @@ function Detail(entry: ExposedValue) {
     <>
       {detail}
       <small class="muted">
-        {state === "signed-off" && `Signed off by ${signed_off_by}: ${sign_off_reason}`}
+        {state === "signed-off" && (
+          <>
+            Signed off by <Person principal={signed_off_by} />: {sign_off_reason}
+          </>
+        )}
         {state === "open" && manual_reason && <Message text={`Replace it by hand: ${manual_reason}.`} />}
         {mayStillWork(entry) && "Holdfast did not see the old value revoked."}
       </small>

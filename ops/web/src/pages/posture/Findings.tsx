@@ -2,6 +2,7 @@
 import { useViewer } from "../../api/session";
 import { Field, formValues } from "../../components/Form";
 import { Card, Empty, Notice, Tiles } from "../../components/Layout";
+import { WithNames } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Command, EnvironmentBadge, Message } from "../../components/Text";
@@ -59,41 +60,62 @@ function FilterForm({ filters, kinds }: { filters: Filters; kinds: string[] }) {
   );
 }
 
-function FindingTable({ findings, omitted, checked, secrets_checked }: Report) {
+/** The findings of one kind, the most severe first. */
+function FindingGroup({ kind, findings, isOnly }: { kind: string; findings: Finding[]; isOnly: boolean }) {
+  const severity = findings[0]?.severity ?? "";
   return (
-    <Card title="Findings">
+    <details open={isOnly || severity === "critical"}>
+      <summary>
+        <Badge>{severity}</Badge> <strong>{kind}</strong>: {count(findings.length, "finding")}
+      </summary>
       <Table
-        label="List of findings"
+        label={`Findings: ${kind}`}
         rows={findings}
-        empty={
-          <Empty
-            icon={checked.length > 0 ? "check" : "lock"}
-            title={checked.length > 0 ? "Nothing was found" : "Nothing could be checked"}
-          />
-        }
+        empty={null}
         columns={{
           Severity: ({ severity }) => <Badge>{severity}</Badge>,
-          "Finding, and the command that fixes it": ({ kind, environment, subject, owner, detail, fix, needs }) => (
+          "Finding, and the command that fixes it": ({ environment, subject, owner, detail, fix, needs }) => (
             <>
               {SECRET_KINDS.includes(kind) ? (
                 <a href={href(`secrets/${environment}/${subject}`)}>{subject}</a>
               ) : (
-                <strong>{subject}</strong>
+                <strong>
+                  <WithNames text={subject} />
+                </strong>
               )}{" "}
               <EnvironmentBadge name={environment} />
               <small>
                 <Message text={sentence(detail)} />
               </small>
-              <small class="muted">
-                {kind}
-                {owner && `, owned by ${owner}`}
-              </small>
+              {owner && <small class="muted">Owned by {owner}</small>}
               <Command>{fix}</Command>
               {needs && <small class="muted">Also needs {needs}.</small>}
             </>
           ),
         }}
       />
+    </details>
+  );
+}
+
+function FindingList({ findings, omitted, checked, secrets_checked }: Report) {
+  const kinds = [...new Set(findings.map(({ kind }) => kind))];
+  return (
+    <Card title="Findings">
+      {kinds.map((kind) => (
+        <FindingGroup
+          key={kind}
+          kind={kind}
+          findings={findings.filter((finding) => finding.kind === kind)}
+          isOnly={kinds.length === 1}
+        />
+      ))}
+      {kinds.length === 0 && (
+        <Empty
+          icon={checked.length > 0 ? "check" : "lock"}
+          title={checked.length > 0 ? "Nothing was found" : "Nothing could be checked"}
+        />
+      )}
       <p class="muted footnote">
         {omitted > 0 && `${count(omitted, "less severe finding")} not listed. `}
         Checked {count(secrets_checked, "secret")}. The report covers: {checked.join(", ") || "nothing"}.
@@ -126,7 +148,7 @@ export function Findings({ query }: { query: URLSearchParams }) {
                 ))}
               </Notice>
             )}
-            <FindingTable {...data} />
+            <FindingList {...data} />
           </>
         )}
       </Loaded>

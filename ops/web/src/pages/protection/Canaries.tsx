@@ -4,6 +4,7 @@ import { useViewer } from "../../api/session";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { EnvironmentBadge, Time } from "../../components/Text";
@@ -74,7 +75,7 @@ export function Canaries() {
               ),
               Added: ({ created_at, created_by }) => (
                 <>
-                  <Time at={created_at} /> by {created_by}
+                  <Time at={created_at} /> by <Person principal={created_by} />
                 </>
               ),
               Actions: (canary) => (

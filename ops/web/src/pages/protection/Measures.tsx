@@ -99,7 +99,11 @@ export function Measures() {
               State: ({ state, lifted_by }) => (
                 <>
                   <Badge tone={state === "active" ? "bad" : "plain"}>{state}</Badge>
-                  {lifted_by && <small class="muted">by {lifted_by}</small>}
+                  {lifted_by && (
+                    <small class="muted">
+                      by <Person principal={lifted_by} />
+                    </small>
+                  )}
                 </>
               ),
               Started: ({ started_at }) => <Time at={started_at} />,

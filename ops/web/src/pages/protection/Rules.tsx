@@ -3,6 +3,7 @@ import { useViewer } from "../../api/session";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Tags, Time } from "../../components/Text";
@@ -57,7 +58,9 @@ function Silences({ silences, mayChange }: { silences: Silence[]; mayChange: boo
           Reason: ({ reason, created_by }) => (
             <>
               {reason}
-              <small class="muted">{created_by}</small>
+              <small class="muted">
+                <Person principal={created_by} />
+              </small>
             </>
           ),
           Ends: ({ ends_at }) => <Time at={ends_at} />,

@@ -115,9 +115,9 @@ function Actions({ history, ...place }: Place & { history?: History }) {
           <DestroyDialog {...place} />
         </DialogButton>
       )}
-      {may("update") && (
-        <DialogButton label="New version" kind="primary">
-          <WriteDialog {...place} listed={newest} />
+      {(may("update") || may("promote")) && (
+        <DialogButton label={may("update") ? "New version" : "Propose a value"} kind="primary">
+          <WriteDialog {...place} listed={newest} mustPropose={!may("update")} />
         </DialogButton>
       )}
     </>

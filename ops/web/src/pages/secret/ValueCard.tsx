@@ -5,6 +5,7 @@ import type { Version } from "../../api/types";
 import { DialogButton, Mask } from "../../components/Dialog";
 import { Icon } from "../../components/Icon";
 import { Card, Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Problem } from "../../components/Problem";
 import { CopyButton, Time } from "../../components/Text";
 import { bytes } from "../../lib/format";
@@ -108,7 +109,7 @@ export function ValueCard({ environment, path, version }: { environment: string;
         <small class="muted">
           {version && (
             <>
-              v{version.version}, written by {version.created_by} <Time at={version.created_at} />.{" "}
+              v{version.version}, written by <Person principal={version.created_by} /> <Time at={version.created_at} />.{" "}
             </>
           )}
           {!mayRead

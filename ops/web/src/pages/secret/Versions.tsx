@@ -6,6 +6,7 @@ import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
 import { ActionButton, CloseButton, Dialog, DialogButton, openDialog } from "../../components/Dialog";
 import { Field, formValues } from "../../components/Form";
 import { Card } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Problem } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
@@ -151,7 +152,7 @@ export function Versions({ environment, history: { secret, versions } }: { envir
           Version: ({ version }) => <strong>v{version}</strong>,
           State: ({ version, state }) => <Badge>{state === "live" && version === newest ? "current" : state}</Badge>,
           Written: ({ created_at }) => <Time at={created_at} />,
-          By: ({ created_by }) => created_by,
+          By: ({ created_by }) => <Person principal={created_by} />,
           Size: ({ size_bytes }) => bytes(size_bytes),
           Actions: (row) => (
             <>

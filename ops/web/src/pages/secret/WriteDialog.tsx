@@ -7,6 +7,7 @@ import { warn } from "../../api/warnings";
 import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Notice } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Time } from "../../components/Text";
 import { asError } from "../../lib/hooks";
 import { parseObject } from "../../lib/json";
@@ -30,11 +31,13 @@ interface Props {
   /** For a new secret, the folder to suggest. */
   path: string;
   isNew?: boolean;
+  /** The user has only `promote`, which allows proposing a whole value. With `isNew`, the path may exist. */
+  mustPropose?: boolean;
   /** The newest version, if the user may list it. */
   listed?: Version;
 }
 
-export function WriteDialog({ environment, path, isNew, listed }: Props) {
+export function WriteDialog({ environment, path, isNew, mustPropose, listed }: Props) {
   const { may } = useViewer();
   const [draft, setDraft] = useState<Draft>({
     form: listed?.structured ? "Fields" : "Text",
@@ -47,7 +50,7 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
   const [typedPath, setTypedPath] = useState(path);
   const base = newer ?? revealed?.version ?? listed;
   const isLive = !isNew && (base?.state ?? "live") === "live";
-  const mayHaveFields = isLive && (base?.structured ?? true);
+  const mayHaveFields = !mustPropose && isLive && (base?.structured ?? true);
   const isPatch = mayHaveFields && draft.form === "Fields";
 
   async function reveal() {
@@ -84,7 +87,7 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
     }).filter(([, text]) => text);
     const body = {
       ...(await contents(form)),
-      expect: isNew ? { absent: true } : base && { version: base.version },
+      expect: mustPropose ? undefined : isNew ? { absent: true } : base && { version: base.version },
       metadata: given.length > 0 ? Object.fromEntries(given) : undefined,
     };
     try {
@@ -109,7 +112,8 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
 
   return (
     <ChangeDialog
-      title={isNew ? `New secret in ${environment}` : `New version of ${path}`}
+      mustPropose={mustPropose}
+      title={isNew ? `${mustPropose ? "Propose a value" : "New secret"} in ${environment}` : `New version of ${path}`}
       submit={newer ? `Save on top of v${newer.version}` : "Save"}
       environment={environment}
       places={[{ environment, path: typedPath }]}
@@ -139,7 +143,8 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
           </p>
         </Notice>
       )}
-      {isNew && (
+      {mustPropose && <p class="muted">This replaces the whole value. Fields that you leave out are dropped.</p>}
+      {isNew && !mustPropose && (
         <div class="fields">
           <Field label="Description" name="description" />
           <Field label="Type" name="type" options={SECRET_TYPES} />
@@ -148,8 +153,8 @@ export function WriteDialog({ environment, path, isNew, listed }: Props) {
       {newer && (
         <Notice tone="warn" title="This secret changed while you were editing">
           <p>
-            {newer.created_by} wrote v{newer.version} <Time at={newer.created_at} />. Your text is not saved yet. If you save it,
-            their version stays in the history.
+            <Person principal={newer.created_by} /> wrote v{newer.version} <Time at={newer.created_at} />. Your text is not saved
+            yet. If you save it, their version stays in the history.
           </p>
           <a href={href(`secrets/${environment}/${path}`, { tab: "versions" })} target="_blank">
             See their change in a new tab

@@ -1,15 +1,17 @@
 import { useMemo, useState } from "preact/hooks";
+import type { ChangeRequest, ChangeRule } from "../../api/change-requests";
 import { mayWrite } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import type { Secret } from "../../api/types";
 import { DialogButton } from "../../components/Dialog";
 import { EnvironmentSwitch, useEnvironment } from "../../components/Environments";
 import { Checkbox, Filter } from "../../components/Form";
-import { Empty, Page } from "../../components/Layout";
+import { Empty, Notice, Page } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
 import { VirtualTable } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
 import { count, shell } from "../../lib/format";
+import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { WriteDialog } from "../secret/WriteDialog";
 import { BatchDialog } from "./BatchDialog";
@@ -19,7 +21,9 @@ import { ImportDialog } from "./ImportDialog";
 import { matcher, useListing } from "./listing";
 import { OpenDialog } from "./OpenDialog";
 
-function Name({ environment, secret }: { environment: string; secret: Secret }) {
+const PENDING_SHOWN = 5;
+
+function Name({ environment, secret, mark }: { environment: string; secret: Secret; mark?: string | false }) {
   const split = secret.path.lastIndexOf("/") + 1;
   return (
     <>
@@ -27,9 +31,25 @@ function Name({ environment, secret }: { environment: string; secret: Secret }) 
         <span class="muted">{secret.path.slice(0, split)}</span>
         {secret.path.slice(split)}
       </a>
-      <small class="muted">{secret.description}</small>
+      <small class="muted">
+        {mark && <Badge>{mark}</Badge>} {secret.description}
+      </small>
     </>
   );
+}
+
+/** The protected folders, and the open requests for secrets in `folder`. */
+function useProtection(environment: string, folder: string) {
+  const rules = useQuery<{ rules: ChangeRule[] }>("/change-rules").data?.rules;
+  const requests = useQuery<{ requests: ChangeRequest[] }>("/changes?open_only=true").data?.requests;
+  const isProtected = (path: string) => rules?.some((rule) => rule.environment === environment && path.startsWith(rule.folder));
+  const pending =
+    requests?.filter(
+      (request) => request.environment === environment && request.items.some(({ path }) => path.startsWith(folder)),
+    ) ?? [];
+  const markOf = (path: string) =>
+    pending.some(({ items }) => items.some((item) => item.path === path)) ? "pending" : isProtected(path) && "protected";
+  return { isProtected, pending, markOf };
 }
 
 function Browser({ environment, folder }: { environment: string; folder: string }) {
@@ -37,6 +57,7 @@ function Browser({ environment, folder }: { environment: string; folder: string 
   const [withDeleted, setWithDeleted] = useState(false);
   const { may } = useViewer();
   const listing = useListing(environment, withDeleted);
+  const { isProtected, pending, markOf } = useProtection(environment, folder);
   const rows = useMemo(() => {
     const matches = matcher(search);
     if (!listing || (!search && !folder)) return listing?.entries ?? [];
@@ -60,7 +81,7 @@ function Browser({ environment, folder }: { environment: string; folder: string 
       {({ root, state }) => (
         <div class="browser">
           <nav class="tree" aria-label="Folders">
-            <FolderTree environment={environment} folder={root} path="" selected={folder} />
+            <FolderTree environment={environment} folder={root} path="" selected={folder} isProtected={isProtected} />
           </nav>
           <div class="card">
             <header>
@@ -82,6 +103,17 @@ function Browser({ environment, folder }: { environment: string; folder: string 
                 </DialogButton>
               )}
             </header>
+            {pending.length > 0 && (
+              <Notice tone="info" title={count(pending.length, "pending request")}>
+                {pending.slice(0, PENDING_SHOWN).map(({ id, summary }) => (
+                  <p key={id}>
+                    <a href={href(`approvals/changes/${id}`)}>
+                      #{id}, {summary}
+                    </a>
+                  </p>
+                ))}
+              </Notice>
+            )}
             <VirtualTable
               label="Secrets"
               rows={rows}
@@ -89,7 +121,7 @@ function Browser({ environment, folder }: { environment: string; folder: string 
               resetKey={`${folder}\n${search}`}
               empty={empty}
               columns={{
-                Name: ({ secret }) => <Name environment={environment} secret={secret} />,
+                Name: ({ secret }) => <Name environment={environment} secret={secret} mark={markOf(secret.path)} />,
                 Type: ({ secret }) => <Badge>{secret.deleted ? "deleted" : secret.type || "generic"}</Badge>,
                 Version: ({ secret }) => `v${secret.newest_version}`,
                 Changed: ({ secret }) => <Time at={secret.updated_at} />,
@@ -120,6 +152,11 @@ export function Secrets({ named, folder }: { named?: string; folder: string }) {
       {mayWrite(may, environment) && (
         <DialogButton label="Import">
           <ImportDialog environment={environment} folder={folder} />
+        </DialogButton>
+      )}
+      {may("promote", environment) && !may("create", environment, folder) && (
+        <DialogButton label="Propose a value">
+          <WriteDialog environment={environment} path={folder} isNew mustPropose />
         </DialogButton>
       )}
       {may("create", environment) && (

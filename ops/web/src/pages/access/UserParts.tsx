@@ -1,20 +1,15 @@
+// What the list of people shows about a login with a password.
 import { api, change } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { User } from "../../api/types";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
-import { Card, Empty } from "../../components/Layout";
-import { Loaded } from "../../components/Problem";
-import { Table } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
-import { useQuery } from "../../lib/hooks";
-import { href } from "../../lib/router";
-import { Duplicates } from "../identity/Duplicates";
-import { DeleteButton, EditGrants, GrantList } from "./Grants";
-import { InviteDialog, LockoutDialog, ResetDialog } from "./UserDialogs";
+import { DeleteButton, EditGrants } from "./Grants";
+import { ResetDialog } from "./UserDialogs";
 
 const isLocked = ({ locked_until }: User) => Date.parse(locked_until ?? "") > Date.now();
 
-function SecondFactor({ name, has_totp, requires_totp }: User) {
+export function SecondFactor({ name, has_totp, requires_totp }: User) {
   const mayChange = useViewer().may("identities", "*", name);
   const send = (method: string, state: string) => () =>
     change(method, api`/users/${name}/totp/requirement`).then(() => `A second factor is ${state} for ${name}.`);
@@ -44,7 +39,7 @@ function SecondFactor({ name, has_totp, requires_totp }: User) {
   );
 }
 
-function Actions(user: User) {
+export function UserActions(user: User) {
   const { name, disabled, grants } = user;
   const { may, token } = useViewer();
   if (!may("identities", "*", name)) return null;
@@ -69,68 +64,26 @@ function Actions(user: User) {
           </FormDialog>
         </DialogButton>
       )}
-      <a class="button" aria-label={`Offboard ${name}`} href={href(`access/offboard/${name}`)}>
-        Offboard
-      </a>
       <DeleteButton collection="users" name={name} effect="Their tokens are revoked. Their audit records stay." />
     </>
   );
 }
 
-export function Users() {
-  const query = useQuery<{ users: User[] }>("/users");
-  const add = (
-    <>
-      <DialogButton label="Lockout">
-        <LockoutDialog />
-      </DialogButton>
-      <DialogButton label="Invite user" icon="plus" kind="primary">
-        <InviteDialog />
-      </DialogButton>
-    </>
-  );
+export function UserState(user: User) {
   return (
     <>
-      <Duplicates />{" "}
-      <Card title="Users" actions={add}>
-        <Loaded query={query}>
-          {({ users }) => (
-            <Table
-              label="List of users"
-              rows={users}
-              rowKey={({ name }) => name}
-              empty={
-                <Empty icon="access" title="No users yet">
-                  Give each person their own user, so that the audit log names them and they can approve requests.
-                </Empty>
-              }
-              columns={{
-                Name: (user) => (
-                  <>
-                    <strong>{user.name}</strong> {user.disabled && <Badge>disabled</Badge>}{" "}
-                    {isLocked(user) && <Badge>locked</Badge>}
-                    {user.invited && (
-                      <small class="muted">
-                        {user.invitation_expires_at ? (
-                          <>
-                            invited; the link expires <Time at={user.invitation_expires_at} />
-                          </>
-                        ) : (
-                          "invited; the link no longer works"
-                        )}
-                      </small>
-                    )}
-                  </>
-                ),
-                Access: ({ grants }) => <GrantList {...grants} />,
-                "Second factor": (user) => <SecondFactor {...user} />,
-                "Last active": ({ last_used_at }) => <Time at={last_used_at} />,
-                Actions: (user) => <Actions {...user} />,
-              }}
-            />
+      {user.disabled && <Badge>disabled</Badge>} {isLocked(user) && <Badge>locked</Badge>}
+      {user.invited && (
+        <small class="muted">
+          {user.invitation_expires_at ? (
+            <>
+              invited; the link expires <Time at={user.invitation_expires_at} />
+            </>
+          ) : (
+            "invited; the link no longer works"
           )}
-        </Loaded>
-      </Card>
+        </small>
+      )}
     </>
   );
 }
