@@ -7,15 +7,19 @@ import shutil
 import subprocess
 
 import pytest
-from testkit import Guide, Machine, accept_invitation
+from testkit import Guide, Machine, accept_invitation, until
 from testkit.company import set_up
 from testkit.company.api import Api
 
 URL = "https://holdfast.example.org:7100"
 DENIED, UNAUTHENTICATED = 4, 5
+SESSION = """mkdir shop; cd shop; holdfast init --prefix shop/
+    holdfast session start; holdfast run -- printenv KEY; holdfast session end"""
 
 
 class Server(Machine):
+    first_findings: list[dict[str, str]]
+
     def guide(self, examples):
         places = {URL: self.url, "/var/backups/holdfast": self.home / "var/backups/holdfast", "--host 10.0.0.1": self.host}
         commands = {"apt-get install": ":", "holdfast install": self.install}
@@ -48,9 +52,14 @@ def server(company, tmp_path_factory):
         guide = server.guide({"--admin ada": f"--admin ada --set outgoing.ca={company.ca_file}"})
         (link,) = server.links(server.follow(guide, "Install"))
         accept_invitation(guide.script("Log in"), link, server.home, server.variables)
+        server.first_findings = json.loads(server.sh("holdfast posture --fail-on never --exclude health -o json"))["findings"]
         server.sh("printf first | holdfast put shop/key - -e production")
         server.follow(guide, "Test the backup and keep the kit")
         yield server
+
+
+def test_a_new_installation_lacks_only_the_drill_that_the_guide_runs_next(server):
+    assert [found["kind"] for found in server.first_findings] == ["no-drill"]
 
 
 def test_the_released_commands_restore_a_lost_server_from_the_backups_and_the_kit(server, tmp_path):
@@ -87,10 +96,21 @@ def test_the_first_administrator_sets_up_a_team_without_a_root_token(server, com
     accept(server, "eve", server.sh("holdfast user invite eve --policy administrator").strip())
     login = f"holdfast login {server.url} --ca-file ca.pem --callback-port {company.callback_port}"
     server.run_as("ana", login, USER="ana", BROWSER=company.variables("ana")["BROWSER"])
+    server.sh("holdfast alert sink put security --log --kind violation")
     for developer in ("ana", "cleo"):
         server.run_as(developer, "for env in development staging; do printf x | holdfast put shop/key - -e $env; done")
         assert "key" in server.run_as(developer, "holdfast ls shop/ -e production")
         server.run_as(developer, "holdfast get shop/key -e production", DENIED)
+        assert "development:shop/key" in server.run_as(developer, "holdfast get production:shop/key 2>&1", DENIED)
+        server.run_as(developer, SESSION)
+    alerts = [alert for alert in json.loads(server.sh("holdfast alert list -o json"))["alerts"] if alert["kind"] == "violation"]
+    assert [alert["severity"] for alert in alerts] == ["note", "note"]
+    until("the sink has both", lambda: json.loads(server.sh("holdfast alert sink list -o json"))["sinks"][0]["delivered"] == 2)
+    server.run_as("ana", "printf proposed | holdfast put production:shop/new - --propose")
+    server.sh("""for env in staging production; do holdfast put $env:app/key --generate 32; done
+        holdfast token create shop --policy application-staging --ttl 1h --out shop.token
+        holdfast get staging:app/key --token-file shop.token""")
+    server.sh("holdfast get production:app/key --token-file shop.token", DENIED)
     server.run_as("ben", "printf second | holdfast put shop/url - -e production")
     server.run_as("eve", "holdfast user invite dan --policy auditor")
     claims = {"iss": "https://token.actions.githubusercontent.com", "environment": "production"}

@@ -34,7 +34,7 @@ class Person:
         self.email = self.email or f"{self.name}@example.org"
 
 
-# Each group grants the policy of the same name. These are its flags of `holdfast policy put`.
+# Each group grants the policy of the same name. These are its flags of `holdfast policy put`; a starter policy has none.
 Groups = Mapping[str, Sequence[str]]
 
 GROUPS: Groups = {
@@ -42,12 +42,8 @@ GROUPS: Groups = {
     "sre": ["--allow=production:*:read,list"],
 }
 
-# A local user, who has every capability but not the policy `root`. She is in every group.
+# A local user, who has the starter policy `administrator`. She is in every group.
 ADMINISTRATOR = "ada"
-CAPABILITIES = (
-    "read,create,update,list,metadata,delete,destroy,promote,approve,scan,audit,governance,"
-    "tokens,identities,policies,environments,cluster,keys,alerts"
-)
 
 
 def default_people() -> list[Person]:

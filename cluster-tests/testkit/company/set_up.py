@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from ..processes import until
 from .api import Api
-from .people import ADMINISTRATOR, CAPABILITIES
+from .people import ADMINISTRATOR
 
 if TYPE_CHECKING:
     from .company import Company
@@ -20,8 +20,11 @@ RULES, PATH_BYTES = 128, 360
 def add_local_users(company: "Company") -> None:
     """A local user has a role for each of their groups."""
     local = [person for person in company.people.values() if person.method == "password"]
-    for group, flags in {"administrators": [f"--allow=*:*:{CAPABILITIES}"], **company.groups}.items():
-        company.cluster.run("policy", "put", group, *flags)
+    company.cluster.run("policy", "init")
+    company.cluster.run("role", "put", "administrators", "--policy", "administrator")
+    for group, flags in company.groups.items():
+        if flags:
+            company.cluster.run("policy", "put", group, *flags)
         company.cluster.run("role", "put", group, "--policy", group)
     for person in local:
         roles = [f"--role={group}" for group in person.groups]

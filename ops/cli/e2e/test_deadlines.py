@@ -135,9 +135,10 @@ class AgedCluster(Case):
         self.assertEqual(self.alerts(), sorted(before + risen))
 
         values = {"certificate": self.sh(CERTIFICATE), "limited": "y", "auth/kubernetes": jwt(90)}
+        self.sh("holdfast policy init && holdfast token create ada --policy administrator --ttl 1h --out ada")
         for (_, subject), found in self.findings().items():
             self.assertTrue(found["due_at"] and (found["needs"] or subject not in values), found)
-            self.sh(found["fix"], values.get(subject, ""), HOLDFAST_ENV="")
+            self.sh(found["fix"], values.get(subject, ""), HOLDFAST_ENV="", HOLDFAST_TOKEN_FILE="ada")
         until("nothing is left", lambda: not self.findings() and not self.health_warns())
         self.assertIn("127.0.0.0/8", self.sh("holdfast token get -o json --token-file billing-*.token"))
         self.sh("""set -e

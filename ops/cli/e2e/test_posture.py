@@ -15,8 +15,44 @@ from datetime import datetime
 from unittest import mock
 
 from harness import Case, Cluster, until
+from test_deadlines import EXPECTED as DEADLINES
 
 DAY_S = 86_400
+BY_CYCLE = {
+    ("exposed", "leaked"): "rotate-exposed",
+    ("overdue", "overdue/generated"): "rotate-overdue",
+    ("rotation-stuck", "stuck"): "retry-rotation",
+    ("unused-token", "forgotten"): "revoke-unused-token",
+    ("no-backup", "cluster"): "save-snapshot",
+}
+BY_HAND = [
+    ("overdue", "overdue/issued"),
+    ("expiring", "expiring"),
+    ("unused", "idle"),
+    ("rule-violation", "weak"),
+    ("reused", "shared"),
+    ("wide-policy", "wide"),
+    ("no-second-factor", "ana"),
+    ("long-lived-token", "forever"),
+    ("no-drill", "cluster"),
+    ("no-rotation", "plain"),
+    ("root-token", "root"),
+]
+# In the order in which they are fixed.
+OF_ACCESS = [
+    *(("outdated-policy", name) for name in ["developer", "application", "direct", "by-role", "script"]),
+    ("role-id", "open"),
+    ("long-lived-secret-id", "direct"),
+    ("root-login", "almighty"),
+    ("offboarding", "leaver"),
+    ("exposed", "locked/key"),
+    ("exposed", "locked/issued"),
+    ("no-rotation", "locked/issued"),
+    ("shared-approver", "ben"),
+    ("likely-duplicate", "twin"),
+    ("too-few-approvers", "production:other/"),
+    ("capacity", "alert-sinks"),
+]
 
 
 def totp_code(uri, now):
@@ -44,13 +80,38 @@ class PostureCase(Case):
         return [alert for alert in self.json("holdfast alert list")["alerts"] if alert["kind"] == kind]
 
 
-class PlantedCluster(PostureCase):
-    """One example of each finding, a hundred days later."""
+class AdviceCase(PostureCase):
+    """The starter `administrator` runs the fixes, and the holders of the other starter policies keep working."""
 
     def start_cluster(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.kill, 1)
         return cluster
+
+    def hire(self):
+        self.sh("""set -e
+            holdfast policy init
+            for name in administrator developer auditor application-staging; do
+                holdfast token create $name --policy $name --orphan --ttl 1h --out $name
+            done
+        """)
+
+    def administer(self, command, stdin=""):
+        return self.sh(command, stdin, HOLDFAST_TOKEN_FILE="administrator", HOLDFAST_YES="true", ENVIRONMENT="staging")
+
+    def check_daily_work(self):
+        self.write(".holdfast.toml", 'environment = "staging"\nprefixes = ["app/"]\n')
+        self.sh("""set -e
+            export HOLDFAST_TOKEN_FILE=$PWD/developer
+            holdfast put app/key --generate 32; holdfast ls -e production
+            holdfast session start; holdfast run -- printenv KEY; holdfast session end
+            holdfast --token-file application-staging get app/key
+            holdfast --token-file auditor audit query --actor developer
+        """)
+
+
+class PlantedCluster(AdviceCase):
+    """Findings about secrets, tokens and backups, a hundred days later."""
 
     def plant(self):
         self.sh("""set -e
@@ -109,39 +170,21 @@ class PlantedCluster(PostureCase):
     def test_every_finding_is_reported_one_cycle_fixes_the_allowed_ones_and_each_other_command_fixes_its_own(self):
         self.plant()
         self.age()
-        by_cycle = {
-            ("exposed", "leaked"): "rotate-exposed",
-            ("overdue", "overdue/generated"): "rotate-overdue",
-            ("rotation-stuck", "stuck"): "retry-rotation",
-            ("unused-token", "forgotten"): "revoke-unused-token",
-            ("no-backup", "cluster"): "save-snapshot",
-        }
-        by_hand = [
-            ("overdue", "overdue/issued"),
-            ("expiring", "expiring"),
-            ("unused", "idle"),
-            ("rule-violation", "weak"),
-            ("reused", "shared"),
-            ("wide-policy", "wide"),
-            ("no-second-factor", "ana"),
-            ("long-lived-token", "forever"),
-            ("no-drill", "cluster"),
-            ("no-rotation", "plain"),
-            ("root-token", "root"),
-        ]
+        self.hire()
         found = self.findings()
-        self.assertEqual(set(found), {*by_cycle, *by_hand, ("reused", "shared-copy"), ("token-expiring", "forgotten")})
-        self.assertEqual({key: one["action"] for key, one in found.items() if one["action"]}, by_cycle)
+        self.assertEqual(set(found), {*BY_CYCLE, *BY_HAND, ("reused", "shared-copy"), ("token-expiring", "forgotten")})
+        self.assertEqual({key: one["action"] for key, one in found.items() if one["action"]}, BY_CYCLE)
         self.assertEqual(self.attempt("holdfast posture").returncode, 12)
         self.check_expiry()
-        self.check_cycles(by_cycle)
+        self.check_cycles()
         until("the leader has checked the repaired location", lambda: not self.findings("--kind no-backup"))
-        self.assertEqual(set(self.findings()), {*by_hand, ("reused", "shared-copy")})
-        for key in by_hand[:-1]:
+        self.assertEqual(set(self.findings()), {*BY_HAND, ("reused", "shared-copy")})
+        for key in BY_HAND[:-1]:
             self.fix(found[key])
             self.assertNotIn(key, self.findings(f"--kind {key[0]}"), found[key]["fix"])
-        self.sh(found[by_hand[-1]]["fix"])
+        self.fix(found[BY_HAND[-1]])
         self.fails(5, "revoked", "holdfast posture")
+        self.check_daily_work()
 
     def check_expiry(self):
         status = self.json("holdfast expiry status")
@@ -154,18 +197,18 @@ class PlantedCluster(PostureCase):
         words = "1 secret is expiring, 2 are overdue"
         until("health has counted", lambda: words in self.attempt("holdfast cluster health -o json").stdout)
 
-    def check_cycles(self, by_cycle):
-        actions = ",".join(by_cycle.values())
+    def check_cycles(self):
+        actions = ",".join(BY_CYCLE.values())
         dry = self.json(f"holdfast pdca run --allow {actions}")
         self.assertEqual((dry["task_counts"], dry["before"]["health"]["expiry"]), ({"dry-run": 5}, "warn"))
         self.assertEqual(self.json("holdfast pdca run --apply")["task_counts"], {"not-allowed": 5})
-        self.assertLessEqual(set(by_cycle), set(self.findings()))
+        self.assertLessEqual(set(BY_CYCLE), set(self.findings()))
 
         self.sh("rm backups; holdfast rule delete only-x")
         cycle = self.json(f"holdfast pdca run --apply --allow {actions}")
         # The leader's own retry of the snapshot may come first.
         fixed = {task["action"] for task in cycle["tasks"] if task["state"] == "fixed"} | {"save-snapshot"}
-        self.assertEqual((fixed, list(cycle["task_counts"])), (set(by_cycle.values()), ["fixed"]), cycle)
+        self.assertEqual((fixed, list(cycle["task_counts"])), (set(BY_CYCLE.values()), ["fixed"]), cycle)
         rules = self.json("holdfast pdca settings")["standing_rules"]
         self.assertEqual({rule["action"] for rule in rules}, {task["action"] for task in cycle["tasks"]})
         records = self.records(f"--subject pdca/cycles/{cycle['id']}")
@@ -177,12 +220,101 @@ class PlantedCluster(PostureCase):
         """Runs the command as it is printed. A value that it would prompt for comes from standard input."""
         command = finding["fix"]
         if command.startswith("holdfast put "):
-            self.sh(f"{command} -", f"a new value for {finding['subject']}")
+            self.administer(f"{command} -", f"a new value for {finding['subject']}")
         elif finding["kind"] == "no-second-factor":
-            code = totp_code(self.json(command)["uri"], time.time() + 100 * DAY_S)
-            self.sh(f"holdfast user totp confirm ana {code}")
+            code = totp_code(json.loads(self.administer(f"{command} -o json"))["uri"], time.time() + 100 * DAY_S)
+            self.administer(f"holdfast user totp confirm ana {code}")
         else:
-            self.sh(command, HOLDFAST_YES="true")
+            self.administer(command)
+
+
+class PlantedAccess(AdviceCase):
+    """Findings about logins, policies and protected folders."""
+
+    def start_cluster(self):
+        """At first it records role ids, as early releases did."""
+        with mock.patch.dict(os.environ, {"HOLDFAST_FEATURE_LEVEL": "6"}):
+            return super().start_cluster()
+
+    def vault(self, path, **body):
+        curl = f'curl -sS --fail-with-body --noproxy "*" --cacert {self.cluster.ca_file} -H "X-Vault-Token: $ROOT"'
+        self.sh(f"{curl} -d @- {self.cluster.addresses[0]}/v1/{path}", json.dumps(body), ROOT=self.cluster.root_token)
+
+    def plant(self):
+        self.sh("holdfast policy put little --allow staging:none:list")
+        self.vault("auth/approle/role/open", bind_secret_id=False, token_bound_cidrs="127.0.0.0/8", token_policies="little")
+        self.cluster.kill(1)
+        self.cluster.start()
+        until("the level has risen", lambda: self.attempt("holdfast change require production:other/").returncode == 0)
+        self.require(self.findings("--kind role-id"), "only the feature level of a debug build can be set")
+        self.hire()
+        self.write("password", "a long enough password")
+        self.vault("sys/auth/guests", type="userpass")
+        self.vault("auth/guests/users/twin", password=self.read("password"), token_policies="little")
+        self.vault("auth/guests/login/twin", password=self.read("password"))
+        self.sh("""set -e
+            export HOLDFAST_YES=true
+            holdfast policy update developer --remove-allow vault:token/create:tokens
+            for name in development staging production; do holdfast policy delete application-$name; done
+            holdfast machine create direct --policy application; holdfast machine secret-id create direct
+            holdfast role put apps --policy application; holdfast machine create by-role --role apps
+            holdfast machine create bound --policy application --bind-env staging
+            holdfast token create script --policy application --ttl 1h --out script
+            holdfast machine create almighty --policy root
+            holdfast put production:locked/key --generate 40,hex
+            printf 'from a vendor' | holdfast put production:locked/issued -
+            holdfast change require production:locked/
+            for name in ada ben cleo leaver twin; do
+                holdfast user create $name --policy administrator --password-file password
+            done
+            for name in ada cleo leaver; do holdfast login $name --password-file password --out $name; done
+            mv ada administrator
+            holdfast --token-file leaver get -e production locked/key locked/issued -o json
+            holdfast --token-file leaver machine secret-id create bound --ttl 1h
+            holdfast change require production:other/ --approvals 4
+            holdfast user disable leaver
+            holdfast --token-file administrator user password ben --password-file password
+            for number in $(seq 30); do holdfast alert sink put log$number --log; done
+        """)
+
+    def test_every_kind_is_provoked_and_its_fix_works_for_the_starter_administrator(self):
+        kinds = re.search("must be one of ((?:[a-z-]+, )+[a-z-]+)", self.attempt("holdfast posture --kind unknown").stderr)[
+            1
+        ].split(", ")
+        # The company's administrator follows the advice of `health` in cluster-tests/journeys/test_ten_years.py.
+        self.assertEqual(set(kinds), {"health", *(kind for kind, _ in [*BY_CYCLE, *BY_HAND, *OF_ACCESS, *DEADLINES])})
+        self.plant()
+        for kind, subject in OF_ACCESS:
+            with self.subTest(kind=kind, subject=subject):
+                (found,) = self.listed(kind, subject)
+                self.fix(found)
+                self.assertEqual([one for one in self.listed(kind, subject) if one["fix"] == found["fix"]], [])
+        self.assertEqual(self.findings("--kind outdated-policy,wide-policy"), {})
+        self.assertRegex(self.sh("holdfast get production:locked/key"), "^[0-9a-f]{40}$")
+        self.check_daily_work()
+
+    def listed(self, kind, subject):
+        findings = self.report(f"--kind {kind}", HOLDFAST_TOKEN_FILE="administrator")["findings"]
+        return [found for found in findings if found["subject"].endswith(subject)]
+
+    def fix(self, finding):
+        """Runs the command as it is printed, and does what the finding says that it needs."""
+        command, needs = finding["fix"], finding["needs"] or ""
+        if "own choice" in needs:
+            self.sh("holdfast login ben --password-file password --out ben")
+            self.sh("holdfast --token-file ben user password ben --password-file -", "nobody else knows this one")
+        printed = self.administer(f"{command} -o json", "a new value" if "the new value" in needs else "")
+        if "an approval" in needs:
+            request = json.loads(printed)["id"]
+            self.administer(f"holdfast --token-file cleo change approve {request} && holdfast change apply {request}")
+        elif "--revoke" in needs:
+            self.administer(f"{command} --revoke")
+        elif "two commands" in needs:
+            self.administer(re.search('holdfast entity distinct [^"]+', printed)[0])
+        elif "another person" in needs:
+            self.sh("holdfast user create dan --policy administrator --password-file password")
+        elif "what to remove" in needs:
+            self.administer("for number in $(seq 10); do holdfast alert sink delete log$number; done")
 
 
 @functools.cache
