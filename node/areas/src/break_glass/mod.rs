@@ -3,8 +3,8 @@
 mod health;
 mod inbox;
 mod metrics;
-pub(crate) mod outcomes;
-mod profiles;
+mod outcomes;
+pub(crate) mod profiles;
 mod report;
 mod requests;
 mod service;
