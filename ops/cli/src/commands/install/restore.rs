@@ -9,7 +9,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use clap::{ArgGroup, Args};
+use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
@@ -36,26 +36,25 @@ use crate::{
 const RECEIPT: &str = "restore.json";
 
 #[derive(Args)]
-#[command(group(ArgGroup::new("role").args(["take_over", "test_copy"])))]
 pub(super) struct Restore {
     /// Restore a lost cluster with its settings from this backup location, using the keys in --kit.
-    #[arg(long, value_name = "LOCATION", requires_all = ["host", "role"])]
+    #[arg(long, value_name = "LOCATION", requires = "host")]
     #[arg(conflicts_with_all = ["ticket", "from", "admin", "public_url", "public_certificate", "public_certificate_key"])]
     pub(super) restore: Option<String>,
     /// Replace the old cluster, and fence it whenever it runs.
     #[arg(long)]
     take_over: bool,
     /// Restore a trial, which changes nothing outside itself.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "take_over")]
     test_copy: bool,
     /// Where to create the new kit (default: ./kit-restored or ./kit-test-copy).
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Restore to this time, such as 2026-11-22T10:00:00Z.
-    #[arg(long, value_name = "TIME")]
+    #[arg(long = "at", alias = "at-time", value_name = "TIME")]
     at_time: Option<String>,
     /// Restore to this record.
-    #[arg(long, value_name = "RECORD", conflicts_with = "at_time")]
+    #[arg(long = "at-seq", alias = "at-revision", value_name = "RECORD", conflicts_with = "at_time")]
     at_revision: Option<u64>,
     /// Restore this named snapshot.
     #[arg(long, conflicts_with_all = ["at_time", "at_revision", "epoch"])]
