@@ -110,7 +110,10 @@ impl Approvers<'_> {
             return Vec::new();
         }
         let environment = request.change.environment();
-        let is_relevant = |grants: &Grants| approving_rules(grants).any(|rule| rule.is_of(Capability::Approve, environment));
+        // An approver of any environment can confirm a login or provider.
+        let is_relevant = |grants: &Grants| {
+            environment.is_none() || approving_rules(grants).any(|rule| rule.is_of(Capability::Approve, environment))
+        };
         self.passing(is_relevant, |desk| requests::approve(desk, request).is_ok(), limits::LISTED_APPROVERS_MAX)
     }
 

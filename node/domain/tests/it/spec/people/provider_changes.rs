@@ -94,6 +94,17 @@ fn undoing_the_change_ends_the_tie_for_later_requests() {
 }
 
 #[test]
+fn a_confirmation_lists_the_approvers_of_single_environments() {
+    let mut world = moved(team(), OTHER);
+    let mut in_production = rule("approve", "*");
+    in_production.environment = Some(environment("production"));
+    world.establish_all([put_policy("reviewers", vec![in_production])]);
+    let world = world.and(by("ida", propose_confirmation()));
+    let listed = world.state.change_approvers(world.state.areas().changes.requests().last().unwrap(), world.now);
+    assert!(listed.iter().any(|name| name.as_str() == "uma"), "{listed:?}");
+}
+
+#[test]
 fn an_administrator_approves_for_an_ldap_user() {
     team().and(done(ldap("lea", &[], "lea@example.org"))).and(by("lea", propose_grant())).when("ida", approve()).then_is_done();
 }
