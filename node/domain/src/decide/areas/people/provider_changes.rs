@@ -41,7 +41,9 @@ pub(in crate::decide) fn confirm_provider(state: &State, role: &Grantee) -> Resu
     state.check_feature(APPROVALS_LEVEL, "confirmation of identity providers")?;
     let (kind, name) = role.parts();
     state.provider_fingerprint(role).ok_or_else(|| Rejection::not_found(kind, name))?;
-    let events: Vec<Event> = state.changes_of_provider(role).into_iter().map(cleared).collect();
+    // The approver sees the current provider, so sessions from an undone change stay tied.
+    let current = state.changes_of_provider(role).into_iter().filter(|change| change.undone.is_none());
+    let events: Vec<Event> = current.map(cleared).collect();
     if events.is_empty() {
         return Err(Rejection::invalid(format!("{name} has no unconfirmed change, so there is nothing to confirm")));
     }

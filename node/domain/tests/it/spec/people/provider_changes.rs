@@ -105,6 +105,12 @@ fn a_confirmation_lists_the_approvers_of_single_environments() {
 }
 
 #[test]
+fn an_undone_change_cannot_be_confirmed() {
+    let asked = moved(moved(team(), OTHER), PROVIDER).when("ida", propose_confirmation());
+    assert!(asked.rejection().to_string().contains("nothing to confirm"), "{}", asked.rejection());
+}
+
+#[test]
 fn an_administrator_approves_for_an_ldap_user() {
     team().and(done(ldap("lea", &[], "lea@example.org"))).and(by("lea", propose_grant())).when("ida", approve()).then_is_done();
 }
