@@ -59,7 +59,9 @@ pub(in crate::decide) fn describe_provider(state: &State, role: &Grantee) -> Str
         IssuerKeys::Url(keys) => format!("{}, client {}, keys at {keys}, ", issuer.url, issuer.audience),
         IssuerKeys::Inline(_) => format!("{}, client {}, uploaded keys, ", issuer.url, issuer.audience),
     });
-    limits::cut(format!("{source}configured by {authors}"), limits::TEXT_BYTES_MAX)
+    let claim = issuer(state, role).and_then(|issuer| state.user_claim(issuer));
+    let claim = claim.map_or_else(String::new, |claim| format!("user claim {}, ", if claim.is_empty() { "sub" } else { claim }));
+    limits::cut(format!("{source}{claim}configured by {authors}"), limits::TEXT_BYTES_MAX)
 }
 
 fn role_writes(state: &State, event: &Event) -> Vec<RoleWrite> {

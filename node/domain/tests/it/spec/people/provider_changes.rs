@@ -111,6 +111,13 @@ fn an_undone_change_cannot_be_confirmed() {
 }
 
 #[test]
+fn a_confirmation_shows_the_user_claim() {
+    let world = moved(team(), OTHER).and(by("ida", propose_confirmation()));
+    let summary = world.state.areas().changes.requests().last().unwrap().change.summary();
+    assert!(summary.contains("user claim email"), "{summary}");
+}
+
+#[test]
 fn an_administrator_approves_for_an_ldap_user() {
     team().and(done(ldap("lea", &[], "lea@example.org"))).and(by("lea", propose_grant())).when("ida", approve()).then_is_done();
 }
