@@ -90,7 +90,10 @@ def test_two_administrators_go_through_a_year(firm):
     answer = configure_provider(firm, omar, oidc_discovery_ca_pem=firm.ca_file.read_text())
     assert "issuer confirm oidc.people" in str(answer["warnings"])
     firm.login("nia")
-    change = firm.json("omar", "holdfast issuer confirm oidc.people --propose")["id"]
+    request = firm.json("omar", "holdfast issuer confirm oidc.people --propose")
+    change, listed = request["id"], str([request["display_names"].get(name) for name in request["approvers"]])
+    assert "ines@" in listed
+    assert "nia@" not in listed
     firm.sh("nia", f"holdfast change approve {change} --yes", DENIED)
     firm.sh("ines", f"holdfast change approve {change} --yes; holdfast change apply {change} --yes")
 

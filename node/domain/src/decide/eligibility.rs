@@ -123,7 +123,7 @@ impl<'a> Approvers<'a> {
             let is_usable = |token: &&Token| state.is_good_at(token, now) && state.restricting_grant(&token.accessor).is_none();
             for token in login.iter().chain(state.tokens_of(who).filter(is_usable)) {
                 let own = &candidates[first..];
-                if own.len() >= limits::APPROVER_TRIALS_MAX || own.iter().any(|known| are_alike(&known.token, token)) {
+                if own.len() >= limits::APPROVER_TRIALS_MAX || own.iter().any(|known| are_alike(state, &known.token, token)) {
                     continue;
                 }
                 let grants = state.grants_of(token);
@@ -190,11 +190,12 @@ pub(super) fn is_root_token(desk: &Desk<'_>) -> bool {
 }
 
 /// Whether trying `other` would add nothing to trying `one`.
-fn are_alike(one: &Token, other: &Token) -> bool {
+fn are_alike(state: &State, one: &Token, other: &Token) -> bool {
     (&one.policies, &one.roles, &one.created_by, one.mfa) == (&other.policies, &other.roles, &other.created_by, other.mfa)
         && (&one.terms.environments, one.terms.parent) == (&other.terms.environments, other.terms.parent)
         && one.login.is_of_its_own() == other.login.is_of_its_own()
         && (one.expires.is_none() || other.expires.is_some())
+        && state.provider_changes_behind(one) == state.provider_changes_behind(other)
 }
 
 /// The addresses and times worth trying: an approver can go to the office, or wait until the morning. Without conditions there is one.
