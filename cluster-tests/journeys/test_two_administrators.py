@@ -101,3 +101,16 @@ def test_two_administrators_go_through_a_year(firm):
     firm.sh("ines", "holdfast offboard omar@example.org --revoke --yes")
     assert_approvals_work(firm, "ines", "nia")
     assert "can log in" not in firm.sh("nia", "holdfast alert list -o json")
+
+
+def test_a_session_and_a_child_tokens_approval_end_with_the_groups_policy(firm, tmp_path):
+    firm.sh("dina", "holdfast put development:shop/KEY --generate 32")
+    firm.sh("dina", f"cd {tmp_path}; holdfast init --prefix shop/ -e development; holdfast session start; holdfast run -- true")
+    name = firm.json("dina", "holdfast token lookup")["principal"]
+    firm.sh("dina", f"holdfast token create {name} --policy developer --out {tmp_path}/child")
+    firm.sh("ines", f"holdfast token create {name} --policy '(entity)' --policy auditor", 2)
+    change = firm.json("ines", "holdfast put production:payments/other --generate 32 --propose")["id"]
+    firm.sh("ines", "holdfast group update engineering --remove-policy developer --yes")
+    firm.sh("dina", f"cd {tmp_path}; holdfast run -- true", DENIED)
+    assert "has lost" in firm.sh("dina", f"holdfast change approve {change} --yes --token-file {tmp_path}/child 2>&1", DENIED)
+    firm.sh("dina", f"cd {tmp_path}; holdfast session end")

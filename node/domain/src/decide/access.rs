@@ -53,7 +53,11 @@ impl Desk<'_> {
         self.check_no_batch("cannot create tokens")?;
         self.check_principal(&wish)?;
         self.check_may_hold_tokens(&wish.principal)?;
-        self.check_grants(&wish.policies, &wish.roles)?;
+        if note.as_ref().is_some_and(|note| self.is_copy_of_login(&wish, note)) {
+            self.check_grantable(None, &wish.policies, super::policies::PROPOSE)?;
+        } else {
+            self.check_grants(&wish.policies, &wish.roles)?;
+        }
         let (expires, terms) = self.terms_of(&wish)?;
         let is_orphan = wish.orphan;
         let token = Token {

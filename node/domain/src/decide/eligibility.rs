@@ -66,7 +66,7 @@ impl State {
     ) -> bool {
         let may = |token: &Token| paths.iter().all(|path| self.token_could(token, Capability::Approve, Some(environment), path));
         self.recorded_login(who, now).is_some_and(|token| may(&token))
-            || self.tokens_of(who).any(|token| self.is_good_at(token, now) && may(token))
+            || self.tokens_of(who).any(|token| self.is_good_at(token, now) && may(token) && !self.has_outlived_approval(token))
     }
 
     /// Up to `enough` of these names that are different people, and why others were left out.

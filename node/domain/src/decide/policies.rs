@@ -178,7 +178,7 @@ impl Desk<'_> {
         self.check_denials_stay(policies, roles, &BTreeSet::new())
     }
 
-    fn check_grantable(&self, to: Option<&Grantee>, policies: &[PolicyName], flags: &str) -> Result<(), Rejection> {
+    pub(super) fn check_grantable(&self, to: Option<&Grantee>, policies: &[PolicyName], flags: &str) -> Result<(), Rejection> {
         if self.holds_root() {
             return Ok(());
         }

@@ -52,6 +52,9 @@ impl Desk<'_> {
         (asked_by, makers, asked): (&PrincipalName, &[PrincipalName], Stamp),
         approved_by: &[PrincipalName],
     ) -> Option<String> {
+        if self.state.has_outlived_approval(self.token) {
+            return Some("the login that created this token has lost its policy for approving".to_owned());
+        }
         let participants = std::iter::once(asked_by).chain(approved_by);
         let mut others = participants.filter(|other| **other != self.token.principal);
         if let Some(why) = others.find_map(|other| self.state.why_tied_by_provider(self.token, other, makers)) {
@@ -110,6 +113,19 @@ impl State {
     /// Everybody who led to a token, under all names by which these people log in.
     pub(crate) fn hands(&self, token: &Token) -> BTreeSet<PrincipalName> {
         self.by_all_names(&self.leading_to(token))
+    }
+
+    /// Whether a person's child token has a policy for approving that their login has lost, as by leaving a group.
+    pub(crate) fn has_outlived_approval(&self, token: &Token) -> bool {
+        let Some(login) = self.lineage(token).skip(1).last() else { return false };
+        let approves = |name: &&PolicyName| {
+            let rules = self.policy(name).map(|policy| policy.native_rules()).unwrap_or_default();
+            rules.iter().any(|rule| !rule.deny && rule.capabilities.has(Capability::Approve))
+        };
+        login.login.is_of_its_own()
+            && login.principal == token.principal
+            && token.policies.iter().filter(approves).any(|name| !self.gives_policy(login, name))
+            && !(self.gives_root(login) || self.is_unrestricted(login))
     }
 
     /// As `hands`, of whoever will log in under this name.

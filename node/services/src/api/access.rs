@@ -93,6 +93,9 @@ impl TokensService {
     }
 }
 
+/// Among the policies of a new token: it shares the caller's entity. No policy can have this name.
+const ENTITY_POLICIES: &str = "(entity)";
+
 /// Makes a token. `text` is random, unless somebody with the policy `root` has chosen it. `note` has what only some tokens have,
 /// such as metadata.
 pub async fn make_token(
@@ -108,7 +111,11 @@ pub async fn make_token(
             check_ttl(message.wrap_ttl_ms)?;
         }
         let principal = PrincipalName::parse(&message.principal)?;
-        let policies = convert::policies(&message.policies)?;
+        let (of_entity, named): (Vec<String>, Vec<String>) =
+            message.policies.iter().cloned().partition(|name| note.is_none() && name == ENTITY_POLICIES);
+        let shared =
+            of_entity.first().map(|_| TokenNote { holder: Some(principal.clone()), ..TokenNote::new(Accessor::of(&hash)) });
+        let (policies, note) = (convert::policies(&named)?, note.or(shared));
         let wish = TokenWish {
             roles: convert::roles(&message.roles)?,
             renewal_ms: message.renewal_ms,

@@ -36,7 +36,7 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
     let is_cache_denied = !project.policies.is_empty() && cache::permission(&client, &project.environment).await? == Some(false);
     let (policies, roles) =
         if project.policies.is_empty() { (own.policies, own.roles) } else { (project.policies.clone(), Vec::new()) };
-    let inherited = if project.policies.is_empty() { own.identity_policies } else { Vec::new() };
+    let has_groups = project.policies.is_empty() && !own.identity_policies.is_empty();
     // The name root is reserved for tokens with the policy root.
     let is_lesser_root = own.principal == "root" && !policies.iter().any(|policy| policy == "root");
     let request = v1::CreateTokenRequest {
@@ -48,7 +48,7 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
         environments: vec![project.environment.clone()],
         ..Default::default()
     };
-    let answer = create_token(&client, request, inherited).await.map_err(advise)?;
+    let answer = create_token(&client, request, has_groups).await.map_err(advise)?;
     let details = answer.details.unwrap_or_default();
     let record = Record {
         root: project.root.clone(),
@@ -72,26 +72,20 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
     Ok(session)
 }
 
-/// A child token has no entity, so it must name the policies of the user's groups. Those that the cluster refuses to pass on, such
-/// as a temporary grant, are left out. It never lets a deny rule be left out.
+/// The token shares the user's entity instead of copying its policies, so that it loses what the user loses.
 async fn create_token(
     client: &proto_client::Client,
     request: v1::CreateTokenRequest,
-    mut inherited: Vec<String>,
+    has_groups: bool,
 ) -> Result<v1::CreateTokenResponse, Failure> {
-    loop {
-        let mut attempt = request.clone();
-        attempt.policies.extend_from_slice(&inherited);
-        let failure = match client.tokens().create(attempt).await.doing(|| "create the session's token".to_owned()) {
-            Ok(answer) => return Ok(answer),
-            Err(failure) => failure,
-        };
-        let why = failure.why().replace(':', " ");
-        let Some(refused) = inherited.iter().position(|name| why.contains(&format!("policy {name} "))) else {
-            return Err(failure);
-        };
-        inherited.remove(refused);
-    }
+    let mut shared = request.clone();
+    shared.policies.extend(has_groups.then(|| "(entity)".to_owned()));
+    let answer = match client.tokens().create(shared).await {
+        // An earlier release refuses that name.
+        Err(error) if has_groups && error.code == tonic::Code::InvalidArgument => client.tokens().create(request).await,
+        answer => answer,
+    };
+    answer.doing(|| "create the session's token".to_owned())
 }
 
 fn advise(failure: Failure) -> Failure {

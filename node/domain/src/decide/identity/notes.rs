@@ -13,7 +13,7 @@ use crate::policy::vault_settings::{HOME, ORPHANS, ORPHANS_APART};
 use crate::quoting::holds_token;
 use crate::rejection::Rejection;
 use crate::state::State;
-use crate::token::Token;
+use crate::token::{Token, TokenWish};
 use std::collections::BTreeSet;
 
 /// The policy that every token has in Vault, unless it is made without it.
@@ -25,7 +25,10 @@ impl Desk<'_> {
         self.state.check_feature(ENTITIES_LEVEL, "a token with metadata")?;
         check_metadata(&note)?;
         let (mut policies, roles) = (wish.policies.clone(), wish.roles.clone());
-        let holder = note.holder.clone();
+        let holder = note.holder.clone().filter(|_| !self.is_copy_of_login(&wish, &note));
+        if holder.as_ref().is_some_and(|holder| *holder == wish.principal && !holder.as_str().starts_with("token/")) {
+            return Err(Rejection::invalid("only a child token with your own name, policies and roles can share your entity"));
+        }
         let created = self.create_token(wish, Some(note))?;
         if let Some(holder) = holder {
             self.check_alias(&holder)?;
@@ -38,6 +41,17 @@ impl Desk<'_> {
             self.check_grants(&policies, &roles)?;
         }
         Ok(created)
+    }
+
+    /// Whether the token would be a child with exactly the caller's access. It shares their entity, and so follows changes of their groups.
+    pub(in crate::decide) fn is_copy_of_login(&self, wish: &TokenWish, note: &TokenNote) -> bool {
+        let own = self.token;
+        !wish.orphan
+            && wish.principal == own.principal
+            && BTreeSet::from_iter(&wish.policies) == BTreeSet::from_iter(&own.policies)
+            && BTreeSet::from_iter(&wish.roles) == BTreeSet::from_iter(&own.roles)
+            && note.holder.as_ref() == Some(&own.principal)
+            && self.state.holder_of(own) == Some(&own.principal)
     }
 
     /// Refuses a token with an alias to a caller who may make none in the name of that alias. Whoever has it can show other services that he is the

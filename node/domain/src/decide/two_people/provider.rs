@@ -43,7 +43,7 @@ impl State {
         let is_author =
             |change: &ProviderChange, name: &PrincipalName| change.authors.iter().any(|by| self.is_same_person(by, name));
         let theirs = Grantee::of_principal(other).and_then(|role| self.unconfirmed_change(&role));
-        // An unrestricted author gains nothing with two logins, except in protected folders, which accept no unconfirmed approver.
+        // An unrestricted author can grant policies and rewrite break-glass profiles anyway. Protected folders accept no unconfirmed approver.
         let is_behind_both = |change: &ProviderChange| {
             let users = self.person(other).through(makers).possible_users();
             let mut behind = users.iter().chain(theirs.into_iter().flat_map(|theirs| &theirs.authors));

@@ -162,7 +162,7 @@ fn has_token(state: &State, who: &PrincipalName, now: Stamp, test: impl Fn(&Toke
     next_login(&state.identity, who)
         .and_then(|_| state.next_login_token(who))
         .is_some_and(|token| !state.is_disabled(&token) && test(&token))
-        || state.tokens_of(who).any(|token| state.is_good_at(token, now) && test(token))
+        || state.tokens_of(who).any(|token| state.is_good_at(token, now) && test(token) && !state.has_outlived_approval(token))
 }
 
 fn versions(state: &State, request: &AdminRequest) -> [u8; 32] {
