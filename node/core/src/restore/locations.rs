@@ -95,7 +95,9 @@ pub(super) async fn compare_with_node(config: &Config, seal: &Unsealed, chosen: 
     }
     let source = Location::read(&chosen.place, chosen.store.clone()).await;
     let saved = source.and_then(|source| source.settings(std::slice::from_ref(seal), chosen.restorable.epoch));
-    let differing = saved.map(|saved| saved.common.differing(&config.common())).unwrap_or_default();
+    let mut differing = saved.map(|saved| saved.common.differing(&config.common())).unwrap_or_default();
+    // Timeouts and hashing costs decide neither access nor backups, and often come from flags that this command does not see.
+    differing.retain(|name| !name.starts_with("replication.") && !name.starts_with("login.password"));
     if !differing.is_empty() {
         let names = differing.join(", ");
         warnings
