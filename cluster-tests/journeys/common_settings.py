@@ -2,8 +2,9 @@
 
 import re
 import subprocess
+from pathlib import Path
 
-from testkit import REPOSITORY
+from testkit import REPOSITORY, FakeWitness
 from testkit.company.certificates import Certificates
 
 DAY_MS = 86_400_000
@@ -65,7 +66,9 @@ def declared_as_common():
     return sorted(f"{table}.{key}" for scope, table, keys in rows if scope != "Own" for key in re.findall(r"\w+", keys))
 
 
-def changed_settings(settings_folder, shared, public_url, witness, password):
+def changed_settings(
+    settings_folder: Path, shared: Path, public_url: str, witness: FakeWitness, password: str
+) -> dict[str, object]:
     """Also creates the files that they name. `shared` outlives the machines, and `witness` receives all outgoing requests."""
     for folder in ("backups", "checkpoints", "streams"):
         (shared / folder).mkdir(parents=True)
@@ -86,7 +89,7 @@ def changed_settings(settings_folder, shared, public_url, witness, password):
     }
 
 
-def create_public_files(folder, witness):
+def create_public_files(folder: Path, witness: FakeWitness) -> dict[str, Path | str]:
     """Returns their settings, some with a relative path."""
     ca_file = Certificates(folder).ca_file
     (folder / "witnesses").write_text(witness.policy)

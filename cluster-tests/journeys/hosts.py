@@ -2,23 +2,25 @@
 
 import json
 import shutil
+from pathlib import Path
+from typing import Any
 
-import tomllib
+import tomllib  # pyright: ignore[reportMissingTypeStubs]
 from testkit import Guide, Machine, until
 
 
 class Host(Machine):
     """Its service has no flags, so `holdfast.toml` has all its settings."""
 
-    def __init__(self, home):
+    def __init__(self, home: Path):
         super().__init__(home, overrides=())
         self.config = self.settings / "holdfast.toml"
-        self.variables |= {"HOLDFAST_ENV": "production", "HOLDFAST_YES": "1"}
+        self.variables.update(HOLDFAST_ENV="production", HOLDFAST_YES="1")
 
-    def json(self, command):
+    def json(self, command: str) -> Any:
         return json.loads(self.sh(f"{command} -o json"))
 
-    def use_kit(self, kit):
+    def use_kit(self, kit: str):
         self.variables["HOLDFAST_CONFIG"] = f"{kit}/client.toml"
 
     def generate_root_token(self):
@@ -26,19 +28,19 @@ class Host(Machine):
         self.use_kit("kit")
         self.sh(guide.script("Revoke or regenerate the root token"))
 
-    def put(self, path, value):
+    def put(self, path: str, value: str):
         self.sh(f"printf {value} | holdfast put {path} -")
 
-    def get(self, path):
+    def get(self, path: str) -> str:
         return self.sh(f"holdfast get {path} -o raw")
 
-    def read_settings(self):
+    def read_settings(self) -> dict[str, Any]:
         tables = tomllib.loads(self.config.read_text())
         return {f"{table}.{key}": value for table, values in tables.items() for key, value in values.items()}
 
-    def edit_settings(self, changes):
+    def edit_settings(self, changes: dict[str, Any]):
         """They apply at the next start."""
-        tables = {}
+        tables: dict[str, str] = {}
         for name, value in (self.read_settings() | changes).items():
             table, key = name.split(".")
             tables[table] = tables.get(table, f"[{table}]\n") + f"{key} = {json.dumps(value, default=str)}\n"
@@ -47,7 +49,7 @@ class Host(Machine):
     def restart(self):
         self.sh("sh restart; holdfast env list")
 
-    def indicators(self, name, flags=""):
+    def indicators(self, name: str, flags: str = "") -> list[Any]:
         """That health indicator, from each node that has it."""
         nodes = json.loads(self.sh(f"holdfast cluster health {flags} -o json || true"))["nodes"]
         assert all(node.get("indicators") for node in nodes), nodes
@@ -65,5 +67,5 @@ class Host(Machine):
         self.variables.pop("HOLDFAST_CONFIG", None)
 
 
-def files(folder):
+def files(folder: Path) -> dict[Path, bytes]:
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}

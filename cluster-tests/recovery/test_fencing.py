@@ -112,6 +112,7 @@ class Fencing(Case):
 
         # What release 0.2.0 left behind: the trial's snapshots without a succession record, and production going on.
         record = (self.backups / "timelines").rename(self.home / "timelines")
+        shutil.rmtree(self.backups / "continuous/owners")
         (old.config(1).parent / "data/superseded").unlink()
         old.start()
         old.put("app/key", "production")

@@ -115,7 +115,8 @@ class Administration(Case):
         self.log_in("abe")
         self.approved(self.advice("by ada group update $APP --remove-policy $APP"))
         self.sh("by ada token list; by abe token list")
-        self.assertIn(f"group/{self.app}", self.sh("holdfast audit query --operation change.propose --detail -o json"))
+        proposals = self.sh("holdfast audit query --operation change.propose --detail -o json", HOLDFAST_ENV="")
+        self.assertIn(f"group/{self.app}", proposals)
         self.fails(2, "no other change", "by ada group update $APP --add-policy $APP --meta a=b --propose")
 
     def test_a_request_for_a_policy_does_not_reveal_its_rules(self):

@@ -88,7 +88,7 @@ class Risks(Case):
         self.check(None, "user update ada --add-policy fence", "user disable omar", "user disable ben")
         self.check(
             "every administrator becomes restricted",
-            *("group update staff --add-policy fence", "policy update administrator --remove-allow '*:*:destroy'"),
+            *("group update staff --add-policy fence", "policy update administrator --add-deny '*:*:destroy'"),
         )
         self.check("too few approvers remain for changes of access", "policy update administrator --add-deny '*:*:approve'")
         self.check("too few approvers remain for changes in staging:pay/", "policy delete approver")

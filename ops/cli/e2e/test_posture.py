@@ -271,7 +271,7 @@ class PlantedAccess(AdviceCase):
             mv ada administrator
             holdfast --token-file leaver get -e production locked/key locked/issued -o json
             holdfast --token-file leaver machine secret-id create bound --ttl 1h
-            holdfast change require production:other/ --approvals 4
+            holdfast change require production:other/ --approvals 8
             holdfast user disable leaver
             holdfast --token-file administrator user password ben --password-file password
             for number in $(seq 30); do holdfast alert sink put log$number --log; done
@@ -312,7 +312,9 @@ class PlantedAccess(AdviceCase):
         elif "two commands" in needs:
             self.administer(re.search('holdfast entity distinct [^"]+', printed)[0])
         elif "another person" in needs:
-            self.sh("holdfast user create dan --policy administrator --password-file password")
+            known, needed = map(int, re.search(r"(\d+) known, (\d+) needed", finding["detail"]).groups())
+            for number in range(known, needed):
+                self.sh(f"holdfast user create approver{number} --policy administrator --password-file password")
         elif "what to remove" in needs:
             self.administer("for number in $(seq 10); do holdfast alert sink delete log$number; done")
 

@@ -67,8 +67,10 @@ scenario(
     const { text, url, severity } = await eventually(() => notifications.find(({ kind }) => kind === "approval"));
     assert.match(text, /^ana@example.org.*OPS-7/);
     assert.deepEqual([severity, new URL(url).hash], ["note", new URL(ana.page.url()).hash]);
-    await ana.click("Reveal");
-    await ana.row(/planted-old.*planted-new/);
+    const reader = await open();
+    await reader.go(new URL(url).hash.slice(2));
+    await reader.click("Reveal");
+    await reader.row(/planted-old.*planted-new/);
     await ana.go("secrets/production");
     await ana.row(/gateway pending/);
     await ana.page.getByTitle("Changes need approval").waitFor();
