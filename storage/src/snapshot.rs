@@ -38,8 +38,9 @@ use crate::disk::{self, Disk, DiskFile};
 /// by cancelling their rotation, from 7 on of decisions whose role ids the journal masks, from 8 on of Vault policies that are stored as written,
 /// from 9 on of owners, from 10 on of timeline roles, witnesses and invitations,
 /// from 11 on of standby members, from 12 on of what identity providers stated about people, from 13 on of deleted environments,
-/// from 14 on of exposures, from 15 on of final answers, from 16 on of fingerprints of credentials, from 17 on of more change requests.
-pub const FORMAT: u32 = 17;
+/// from 14 on of exposures, from 15 on of final answers, from 16 on of fingerprints of credentials, from 17 on of more change requests,
+/// from 18 on of operations on folders.
+pub const FORMAT: u32 = 18;
 /// The oldest that it reads, and writes for clusters with members that read no newer one.
 pub const FORMAT_MIN: u32 = 2;
 

@@ -28,7 +28,8 @@ use storage::{planted, snapshot};
 /// 15: refusals of changes are final.
 /// 16: fingerprints of credentials, and revocations.
 /// 17: more kinds of change requests.
-const LEVEL: u32 = 17;
+/// 18: operations on folders.
+const LEVEL: u32 = 18;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);

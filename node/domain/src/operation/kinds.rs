@@ -58,10 +58,12 @@ pub const EVIDENCE_LEVEL: u32 = FINAL_ANSWERS_LEVEL;
 pub const CREDENTIALS_LEVEL: u32 = 16;
 /// From this feature level on, edits of policies and identity providers can be approved, and proposed values can be revealed.
 pub const APPROVALS_LEVEL: u32 = 17;
+/// From this feature level on, the server plans moves and copies of folders.
+pub const FOLDERS_LEVEL: u32 = 18;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 17;
+pub const NEWEST_LEVEL: u32 = 18;
 
 impl Operation {
     /// Whether it is a look at the journal.
@@ -111,7 +113,8 @@ impl Operation {
             880..900 => PEOPLE_LEVEL,
             900..910 => LIFECYCLE_LEVEL,
             910..984 => MAINTENANCE_LEVEL,
-            984.. => NEWEST_LEVEL,
+            984..996 => APPROVALS_LEVEL,
+            996.. => NEWEST_LEVEL,
             _ => 0,
         }
     }
