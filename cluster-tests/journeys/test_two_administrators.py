@@ -92,6 +92,7 @@ def test_two_administrators_go_through_a_year(firm):
     firm.login("nia")
     request = firm.json("omar", "holdfast issuer confirm oidc.people --propose")
     change, listed = request["id"], str([request["display_names"].get(name) for name in request["approvers"]])
+    assert "oidc_discovery_ca_pem SHA-256" in str(request)
     assert "ines@" in listed
     assert "nia@" not in listed
     firm.sh("nia", f"holdfast change approve {change} --yes", DENIED)

@@ -40,6 +40,8 @@ impl AuthMount {
     pub const MFA_CLAIMS: &str = "mfa_claims";
     /// Setting of a mount's configuration: a digest of the encrypted settings that decide who a login is, such as the provider's CA.
     pub const TRUST: &str = "trust";
+    /// Prefix of the settings that show an approver what [`Self::TRUST`] covers.
+    pub const TRUST_DETAIL: &str = "trust_";
     /// Setting of a role or a mount: `service` or `batch`, and for a mount also `default-batch`.
     pub const TOKEN_TYPE: &str = "token_type";
 

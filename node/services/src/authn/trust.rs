@@ -1,5 +1,10 @@
 //! Tells the two-person rule when the encrypted configuration of an OIDC or LDAP mount changes who a login is.
 
+use node_domain::limits;
+use node_domain::state::AuthMount;
+use proto_cloud::http::sha256_hex;
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
 use serde_json::{Map, Value};
 
 /// The provider's URL, keys and client id are missing here, because each role stores them.
@@ -12,6 +17,26 @@ const SETTINGS: [&str; 6] = ["oidc_discovery_ca_pem", "certificate", "userdn", "
 pub fn after_write(stored: Option<String>, before: Option<&Map<String, Value>>, after: &Map<String, Value>) -> String {
     let new = digest(after);
     if stored.is_none() && before.is_some_and(|before| digest(before) == new) { String::new() } else { new }
+}
+
+/// The metadata from which a confirmation shows these settings. Certificates appear as their fingerprints.
+#[must_use]
+pub fn details(config: &Map<String, Value>) -> Vec<(String, String)> {
+    const TRUNCATED: &str = " (truncated: read the mount's configuration)";
+    let detail = |name: &str| {
+        let text = config.get(name).and_then(Value::as_str).map(str::trim).filter(|text| !text.is_empty())?;
+        let mut shown = if matches!(name, "oidc_discovery_ca_pem" | "certificate") {
+            let hashes: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes()).flatten().map(|der| sha256_hex(&der)).collect();
+            format!("SHA-256 {}", hashes.join(" and "))
+        } else {
+            format!("{text:?}")
+        };
+        if shown.len() > limits::CUSTOM_VALUE_BYTES_MAX {
+            shown = limits::cut(shown, limits::CUSTOM_VALUE_BYTES_MAX - TRUNCATED.len()) + TRUNCATED;
+        }
+        Some((format!("{}{name}", AuthMount::TRUST_DETAIL), shown))
+    };
+    SETTINGS.into_iter().filter_map(detail).collect()
 }
 
 pub(crate) fn digest(config: &Map<String, Value>) -> String {

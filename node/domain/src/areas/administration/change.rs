@@ -156,13 +156,14 @@ impl AdminChange {
     /// About how many bytes it takes in the log.
     #[must_use]
     pub fn size_hint(&self) -> usize {
-        let rules: usize = match &self.request {
+        let content: usize = match &self.request {
             AdminRequest::Edit(edit) => edit.rules.iter().flatten().map(Rule::size_hint).sum(),
+            AdminRequest::ConfirmProvider { description, .. } => description.len(),
             _ => 0,
         };
         limits::ENTITY_NAME_BYTES_MAX
             + limits::TEXT_BYTES_MAX
             + self.request.policies().len() * (limits::NAME_BYTES_MAX + 2)
-            + rules
+            + content
     }
 }

@@ -5,6 +5,7 @@
 use crate::areas::administration::Grantee;
 use crate::areas::people::ProviderChange;
 use crate::ids::PrincipalName;
+use crate::limits;
 use crate::state::State;
 use crate::token::{Login, Token};
 use std::collections::BTreeSet;
@@ -23,14 +24,16 @@ impl State {
 
     /// The changes that applied to the login from which a token derives.
     pub(crate) fn provider_changes_behind(&self, token: &Token) -> Vec<&ProviderChange> {
-        let first = self.lineage(token).last().unwrap_or(token);
-        // An orphan token does not tell when its creator logged in.
-        let applied = |change: &&ProviderChange| {
-            change.since <= first.created
-                && change.undone.is_none_or(|undone| first.created < undone || self.outlives_resets(token))
-        };
+        let applied = |change: &&ProviderChange| self.may_date_from(token, change);
         let roles: BTreeSet<Grantee> = self.names_behind(token).into_iter().filter_map(Grantee::of_principal).collect();
         roles.iter().filter_map(|role| self.areas.people.provider_change(role)).filter(applied).collect()
+    }
+
+    /// Whether the login from which a token derives may have happened while the change applied.
+    pub(crate) fn may_date_from(&self, token: &Token, change: &ProviderChange) -> bool {
+        let first = self.lineage(token).last().unwrap_or(token);
+        // An orphan token does not tell when its creator logged in.
+        change.since <= first.created && change.undone.is_none_or(|undone| first.created < undone || self.outlives_resets(token))
     }
 
     /// Who may have obtained this token by changing a provider.
@@ -43,11 +46,10 @@ impl State {
         let is_author =
             |change: &ProviderChange, name: &PrincipalName| change.authors.iter().any(|by| self.is_same_person(by, name));
         let theirs = Grantee::of_principal(other).and_then(|role| self.unconfirmed_change(&role));
-        // An unrestricted author can grant policies and rewrite break-glass profiles anyway. Protected folders accept no unconfirmed approver.
         let is_behind_both = |change: &ProviderChange| {
             let users = self.person(other).through(makers).possible_users();
             let mut behind = users.iter().chain(theirs.into_iter().flat_map(|theirs| &theirs.authors));
-            !change.is_by_unrestricted && behind.any(|name| is_author(change, name))
+            behind.any(|name| is_author(change, name))
         };
         let own =
             self.provider_changes_behind(token).into_iter().find(|change| is_author(change, other) || is_behind_both(change));
@@ -60,7 +62,7 @@ impl State {
         let authors = change.authors.iter().map(|name| self.label(name)).collect::<Vec<_>>().join(" or ");
         let role = if let Grantee::Issuer(name) = &change.role { name.to_string() } else { change.role.to_string() };
         let advice = if change.undone.is_some() {
-            "That was undone: log in again".to_owned()
+            "Those settings were replaced: log in again".to_owned()
         } else {
             format!(
                 "Run `holdfast issuer confirm {role} --propose`, and ask an approver who logged in before that, or in another way"
@@ -77,14 +79,20 @@ impl State {
             roles.filter(|role| self.auth_mount(Login::Jwt, role.name.as_str()).is_some_and(|found| found.path == mount));
         let change = own.find_map(|role| self.unconfirmed_change(&Grantee::Issuer(role.name.clone())))?;
         let why = self.explain_provider_change(change);
-        self.requires_approvals().then(|| format!("new logins cannot approve protected changes, because {why}"))
+        Some(format!(
+            "new logins cannot approve protected changes, or each other's promotions and break-glass requests, because {why}. \
+             Do that before the earlier sessions expire. If there is no such approver, restore the previous settings"
+        ))
     }
 
-    /// Whether a folder, a break-glass profile or emergency rotations were set up to need a second person.
+    /// Whether a folder, a break-glass profile or emergency rotations were set up to need a second person, or promotions a third.
+    ///
+    /// The default for promotions is left out: it applies from installation on, when nobody could confirm a provider.
     pub(crate) fn requires_approvals(&self) -> bool {
         self.areas.changes.has_rules()
             || self.areas.break_glass.profiles().next().is_some()
             || self.rotation.homes().any(|(_, home)| home.approvals > 0)
+            || self.environments().any(|known| self.guard.settings.of(&known.about.name).approvals > limits::APPROVALS_DEFAULT)
     }
 
     /// Whether both are logins of one entity, or likely duplicates.

@@ -1,7 +1,9 @@
 //! A digest of all that decides who a login through a role is. Client secrets, lifetimes, scopes and policies are not part of it.
 
 use crate::areas::administration::Grantee;
-use crate::identity::{CertRole, Issuer};
+use crate::identity::{CertRole, Issuer, IssuerKeys};
+use crate::ids::{EnvironmentName, Stamp};
+use crate::policy::vault_settings::HOME;
 use crate::state::alias_mounts::NAMED_BY;
 use crate::state::{AuthMount, State};
 use crate::token::Login;
@@ -25,7 +27,7 @@ impl State {
     /// its issuer, so that the bound claims decide who logs in.
     pub(crate) fn issuer_fingerprint(&self, issuer: &Issuer, written: Option<(&str, &BTreeMap<String, String>)>) -> [u8; 32] {
         let source = (&issuer.url, &issuer.keys, &issuer.audience, issuer.is_interactive());
-        let Some(mount) = self.auth_mount(Login::Jwt, issuer.name.as_str()).filter(|_| issuer.is_interactive()) else {
+        let Some(mount) = self.provider_mount(issuer) else {
             return digest(&(source, &issuer.name, &issuer.bound_claims));
         };
         let setting = |entry: &str, name: &str| -> Option<String> {
@@ -36,6 +38,59 @@ impl State {
             Some(settings.get(name).cloned().unwrap_or_default())
         };
         digest(&(source, &mount.path, setting(&mount.config_entry(), AuthMount::TRUST), setting(&mount.role_entry, NAMED_BY)))
+    }
+
+    /// All that the fingerprint covers, for an approver to read.
+    pub(crate) fn provider_settings(&self, role: &Grantee) -> Vec<String> {
+        let settings = match role {
+            Grantee::Issuer(name) => self.identity.issuer(name).map(|issuer| self.issuer_settings(issuer)),
+            Grantee::CertRole(name) => self.identity.cert_role(name).map(|role| {
+                let names = role.names.iter().map(|name| format!("name {name}"));
+                names.chain(role.common_names.iter().map(|name| format!("common name {name:?}"))).collect()
+            }),
+            _ => None,
+        };
+        settings.unwrap_or_default()
+    }
+
+    /// The last write of anything that contains a part of the fingerprint.
+    pub(crate) fn provider_written(&self, role: &Grantee) -> Option<Stamp> {
+        let issuer = match role {
+            Grantee::Issuer(name) => self.identity.issuer(name)?,
+            Grantee::CertRole(name) => return self.identity.cert_role(name).map(|role| role.updated),
+            _ => return None,
+        };
+        let home = EnvironmentName::parse(HOME).ok()?;
+        let written = |entry: String| Some(self.environment(&home).ok()?.secrets.get(entry.as_str())?.updated);
+        let entries = self.provider_mount(issuer).into_iter().flat_map(|mount| [mount.config_entry(), mount.role_entry]);
+        entries.filter_map(written).chain([issuer.updated]).max()
+    }
+
+    fn issuer_settings(&self, issuer: &Issuer) -> Vec<String> {
+        let (url, client) = (&issuer.url, &issuer.audience);
+        let mut shown = vec![match &issuer.keys {
+            _ if issuer.is_directory() => url.clone(),
+            IssuerKeys::Url(keys) => format!("{url}, client {client}, keys at {keys}"),
+            IssuerKeys::Inline(keys) => {
+                format!("{url}, client {client}, uploaded keys with BLAKE3 {}", blake3::hash(keys.as_bytes()))
+            }
+        }];
+        let Some(mount) = self.provider_mount(issuer) else {
+            shown.push(format!("bound claims {:?}", issuer.bound_claims));
+            return shown;
+        };
+        shown.push(format!("mount {}", mount.path));
+        shown.extend(self.user_claim(issuer).map(|claim| format!("user claim {}", if claim.is_empty() { "sub" } else { claim })));
+        for (name, value) in self.vault_setting(&mount.config_entry()).into_iter().flatten() {
+            let label =
+                if name == AuthMount::TRUST { Some("settings digest") } else { name.strip_prefix(AuthMount::TRUST_DETAIL) };
+            shown.extend(label.map(|label| format!("{label} {value}")));
+        }
+        shown
+    }
+
+    fn provider_mount(&self, issuer: &Issuer) -> Option<AuthMount> {
+        self.auth_mount(Login::Jwt, issuer.name.as_str()).filter(|_| issuer.is_interactive())
     }
 }
 

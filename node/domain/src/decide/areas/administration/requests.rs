@@ -103,7 +103,7 @@ pub(in crate::decide) fn effects(
         AdminRequest::Confirm(user) => confirmation::confirm(desk, user),
         AdminRequest::Edit(edit) => edits::edit(desk, edit),
         AdminRequest::Remove(removal) => edits::remove(desk.state, removal),
-        AdminRequest::ConfirmProvider { role, .. } => people::confirm_provider(desk.state, role),
+        AdminRequest::ConfirmProvider { role, .. } => people::confirm_provider(desk.state, role, desk.context.stamp),
     }
 }
 

@@ -5,7 +5,7 @@ use crate::areas::administration::Grantee;
 use crate::areas::people::{PeopleEvent, ProviderChange};
 use crate::decide::FOUNDER;
 use crate::event::Event;
-use crate::identity::{IdentityEvent, Issuer, IssuerKeys};
+use crate::identity::{IdentityEvent, Issuer};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::operation::APPROVALS_LEVEL;
@@ -33,17 +33,21 @@ pub(in crate::decide) fn provider_records(state: &State, token: &Token, event: &
     // A deletion leaves at most one record and removes two old ones, so they do not pile up.
     let deletions = writes.iter().filter(|(_, after)| after.is_none()).count();
     let obsolete = state.areas.people.provider_changes().filter(is_obsolete).take(2 * deletions).map(cleared);
-    obsolete.chain(writes.into_iter().filter_map(|write| record_of(state, token, write, now))).collect()
+    let is_for_people = match event {
+        Event::Identity(IdentityEvent::IssuerPut { issuer } | IdentityEvent::IssuerUpdated { issuer }) => issuer.is_interactive(),
+        other => !matches!(other, Event::Identity(_)),
+    };
+    obsolete.chain(writes.into_iter().filter_map(|write| record_of(state, token, write, is_for_people, now))).collect()
 }
 
 /// Confirms a role's provider, also for the other roles that have it.
-pub(in crate::decide) fn confirm_provider(state: &State, role: &Grantee) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn confirm_provider(state: &State, role: &Grantee, now: Stamp) -> Result<Vec<Event>, Rejection> {
     state.check_feature(APPROVALS_LEVEL, "confirmation of identity providers")?;
     let (kind, name) = role.parts();
     state.provider_fingerprint(role).ok_or_else(|| Rejection::not_found(kind, name))?;
     // The approver sees the current provider, so sessions from an undone change stay tied.
     let current = state.changes_of_provider(role).into_iter().filter(|change| change.undone.is_none());
-    let events: Vec<Event> = current.map(cleared).collect();
+    let events: Vec<Event> = current.map(|change| confirmed(state, change, now)).collect();
     if events.is_empty() {
         return Err(Rejection::invalid(format!("{name} has no unconfirmed change, so there is nothing to confirm")));
     }
@@ -54,14 +58,22 @@ pub(in crate::decide) fn confirm_provider(state: &State, role: &Grantee) -> Resu
 pub(in crate::decide) fn describe_provider(state: &State, role: &Grantee) -> String {
     let authors = state.areas.people.provider_change(role).into_iter().flat_map(|change| &change.authors);
     let authors = authors.map(|name| state.label(name)).collect::<Vec<_>>().join(", ");
-    let source = issuer(state, role).map_or_else(String::new, |issuer| match &issuer.keys {
-        _ if issuer.is_directory() => format!("{}, ", issuer.url),
-        IssuerKeys::Url(keys) => format!("{}, client {}, keys at {keys}, ", issuer.url, issuer.audience),
-        IssuerKeys::Inline(_) => format!("{}, client {}, uploaded keys, ", issuer.url, issuer.audience),
-    });
-    let claim = issuer(state, role).and_then(|issuer| state.user_claim(issuer));
-    let claim = claim.map_or_else(String::new, |claim| format!("user claim {}, ", if claim.is_empty() { "sub" } else { claim }));
-    limits::cut(format!("{source}{claim}configured by {authors}"), limits::TEXT_BYTES_MAX)
+    // Never truncated, or a long setting could hide the next one. The limits of roles and metadata bound it.
+    format!("{}, configured by {authors}", state.provider_settings(role).join(", "))
+}
+
+/// Sessions from before the settings were last written stay tied: they may come from settings that the approver never saw.
+fn confirmed(state: &State, change: &ProviderChange, now: Stamp) -> Event {
+    let written = state.provider_written(&change.role).unwrap_or(now);
+    let earlier = ProviderChange { before: state.provider_fingerprint(&change.role), undone: Some(written), ..change.clone() };
+    let stays_tied = |token: &Token| {
+        token.is_valid_at(now) && state.may_date_from(token, &earlier) && state.provider_changes_behind(token).contains(&change)
+    };
+    if change.since < written && state.tokens().any(stays_tied) {
+        recorded(PeopleEvent::ProviderChanged(Arc::new(earlier)))
+    } else {
+        cleared(change)
+    }
 }
 
 fn role_writes(state: &State, event: &Event) -> Vec<RoleWrite> {
@@ -93,7 +105,7 @@ fn role_writes(state: &State, event: &Event) -> Vec<RoleWrite> {
     }
 }
 
-fn record_of(state: &State, token: &Token, (role, after): RoleWrite, now: Stamp) -> Option<Event> {
+fn record_of(state: &State, token: &Token, (role, after): RoleWrite, is_for_people: bool, now: Stamp) -> Option<Event> {
     let (stored, before) = (state.areas.people.provider_change(&role), state.provider_fingerprint(&role));
     let mut authors = state.person(&token.principal).through(state.names_behind(token)).possible_users();
     authors.extend(state.provider_authors(token).into_iter().cloned());
@@ -108,7 +120,7 @@ fn record_of(state: &State, token: &Token, (role, after): RoleWrite, now: Stamp)
     let known = stored.filter(|known| known.undone.is_none() || has_tied_tokens(state, known, now));
     let is_by_unrestricted =
         (state.gives_root(token) || state.is_unrestricted(token)) && known.is_none_or(|known| known.is_by_unrestricted);
-    if is_by_unrestricted && is_initial_setup(state, &role, &token.principal) {
+    if is_by_unrestricted && is_initial_setup(state, &role, is_for_people, &token.principal) {
         return stored.map(cleared);
     }
     let change = if after.is_some_and(|after| is_trusted(state, known, after)) {
@@ -122,11 +134,14 @@ fn record_of(state: &State, token: &Token, (role, after): RoleWrite, now: Stamp)
     Some(recorded(PeopleEvent::ProviderChanged(Arc::new(change))))
 }
 
-/// Nothing requires approval yet, and at most the author has tried the role.
-fn is_initial_setup(state: &State, role: &Grantee, author: &PrincipalName) -> bool {
+/// Nothing requires approval yet, and at most the author has tried the role or, if it is for people, any such role.
+fn is_initial_setup(state: &State, role: &Grantee, is_for_people: bool, author: &PrincipalName) -> bool {
     let logins = state.areas.people.profiles().map(|profile| &profile.principal);
-    let mut of_role = logins.filter(|login| Grantee::of_principal(login).as_ref() == Some(role));
-    !state.requires_approvals() && of_role.all(|login| state.is_same_person(author, login))
+    let mut relevant = logins.filter(|login| {
+        Grantee::of_principal(login).as_ref() == Some(role)
+            || (is_for_people && state.issuer_of(login).is_some_and(Issuer::is_interactive))
+    });
+    !state.requires_approvals() && relevant.all(|login| state.is_same_person(author, login))
 }
 
 /// Whether the role had this provider before the change, or a role without an unconfirmed change has it.
@@ -149,10 +164,6 @@ fn roles_for_people(state: &State) -> impl Iterator<Item = &Issuer> {
 /// The roles of a directory's groups and users only add policies.
 fn has_logins(issuer: &Issuer) -> bool {
     !issuer.is_directory() || issuer.bound_claims.is_empty()
-}
-
-fn issuer<'a>(state: &'a State, role: &Grantee) -> Option<&'a Issuer> {
-    if let Grantee::Issuer(name) = role { state.identity.issuer(name) } else { None }
 }
 
 fn cleared(change: &ProviderChange) -> Event {

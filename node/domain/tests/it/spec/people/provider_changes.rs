@@ -3,6 +3,7 @@
 use super::*;
 use node_domain::areas::administration::{AdminRequest, Grantee, PolicyGrant};
 use node_domain::areas::changes::{Change, ChangesCommand};
+use node_domain::guard::{EnvironmentChange, GuardCommand};
 use node_domain::operation::APPROVALS_LEVEL;
 
 const OTHER: &str = "https://other.example.org";
@@ -120,4 +121,62 @@ fn a_confirmation_shows_the_user_claim() {
 #[test]
 fn an_administrator_approves_for_an_ldap_user() {
     team().and(done(ldap("lea", &[], "lea@example.org"))).and(by("lea", propose_grant())).when("ida", approve()).then_is_done();
+}
+
+/// `una` is an unrestricted administrator.
+fn with_una() -> World {
+    team().and(done(create_user("una", &["root"]))).and(logged_in("una"))
+}
+
+fn new_ca(ca: &'static str) -> Request {
+    Box::new(move |world| {
+        let custom = [AuthMount::TRUST, "trust_certificate"].map(|name| (name.to_owned(), ca.to_owned())).into();
+        let about = AboutChange { custom: Some(custom), ..AboutChange::default() };
+        let (environment, path, sealed) = (environment("vault"), path("logins-elsewhere/oidc"), world.seal("settings"));
+        Command::Put { environment, path, sealed, expect: None, about, patch: false }
+    })
+}
+
+/// `cy` logged in before `una` changed the CA, `ana` and `ben` afterwards.
+fn after_new_ca() -> World {
+    with_una().and(done(sso("cy"))).and(by("una", new_ca("first"))).and(done(sso("ana"))).and(done(sso("ben")))
+}
+
+fn confirmed(world: World) -> World {
+    let apply = on_newest(|id| ChangesCommand::Apply { id, prepared: Vec::new() });
+    world.and(by("ida", propose_confirmation())).and(by("cy", approve())).and(by("ida", apply))
+}
+
+#[test]
+fn logins_after_an_unrestricted_administrators_change_are_one_person_until_it_is_confirmed() {
+    let world = after_new_ca();
+    assert!(world.state.unconfirmed_provider_warning("oidc").unwrap().contains("break-glass"));
+    assert_refused(&world.clone().and(by("ana", propose_grant())), "ben", "count as one person, because una changed");
+    assert_independent(&confirmed(world));
+}
+
+#[test]
+fn a_confirmation_shows_the_ca_and_another_ca_voids_it() {
+    let world = after_new_ca().and(by("ida", propose_confirmation()));
+    let summary = world.state.areas().changes.requests().last().unwrap().change.summary();
+    assert!(summary.contains("certificate first"), "{summary}");
+    assert_refused(&world.and(by("una", new_ca("second"))), "cy", "propose it again");
+}
+
+#[test]
+fn a_confirmation_leaves_sessions_from_earlier_settings_tied() {
+    let world = confirmed(after_new_ca().and(by("una", new_ca("second"))));
+    assert_refused(&world.clone().and(by("ana", propose_grant())), "ben", "log in again");
+    assert_independent(&world.and(done(sso("ana"))).and(done(sso("ben"))));
+}
+
+#[test]
+fn setup_needs_no_confirmation_until_a_colleague_uses_any_provider_or_promotions_need_more_approvals() {
+    let is_tied =
+        |world: World| world.and(by("una", oidc_role("people", OTHER))).state.unconfirmed_provider_warning("oidc").is_some();
+    assert!(!is_tied(with_una()));
+    assert!(is_tied(with_una().and(done(ldap("lea", &[], "lea@example.org")))));
+    let (mut world, change) = (with_una(), EnvironmentChange { approvals: Some(2) });
+    world.establish(Command::Guard(Box::new(GuardCommand::SetEnvironment { environment: environment("production"), change })));
+    assert!(is_tied(world));
 }

@@ -32,13 +32,14 @@ pub(super) async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> 
     let whole = call.with_body(said.clone());
     let usual = whole.text("default_role").map_err(Refusal::recorded)?;
     let source = issuers::source(mount.kind, &whole).map_err(Refusal::recorded)?;
-    let about = entry([
+    let mut about = entry([
         ("default_role", usual.unwrap_or_default()),
         (Issuer::SOURCE, source.unwrap_or_default()),
         (AuthMount::TRUST, trust),
     ]);
     let is_first = vault.shelved(MOUNTS, mount.path).is_none();
     if has_browsers(mount.kind) {
+        about.extend(trust::details(&said));
         browsers::keep_secret(vault, call, mount).await?;
     }
     if mount.kind == "kubernetes" {

@@ -176,13 +176,14 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let [is_bare, has_case] = ["token_no_default_policy", CASE].map(|name| said.is_on(name));
     let (uses, url) = (said.number("token_num_uses")?.unwrap_or(0), said.text("url")?.unwrap_or_default());
     let (IssuerKeys::Inline(keys) | IssuerKeys::Url(keys)) = desk.keys();
-    let about = entry([
+    let mut about = entry([
         (Issuer::SOURCE, Issuer::source_of(&url, &keys)),
         (AuthMount::TRUST, trust),
         (TOKEN_USES, count(uses.min(u32::MAX.into()))),
         (BARE, mark(is_bare?)),
         (CASE, mark(has_case?)),
     ]);
+    about.extend(trust::details(&all));
     let name = IdentityName::parse(&format!("{start}{EVERYBODY}"));
     let name = name.map_err(|_| Refusal::bad("the path of this mount is too long: use a shorter path").recorded())?;
     desk.check_may_give(name.clone(), url.clone(), &wanted).await?;
