@@ -84,12 +84,6 @@ impl State {
         if request.is_open(now) { self.approvers(now).of_change(request).into_iter().cloned().collect() } else { Vec::new() }
     }
 
-    /// Who could approve changes in the whole folder of a rule. For several rules, use [`State::approvers`].
-    #[must_use]
-    pub fn rule_approvers(&self, rule: &ChangeRule, now: Stamp) -> Vec<PrincipalName> {
-        self.approvers(now).of_rule(rule).into_iter().cloned().collect()
-    }
-
     /// Whether enough different people could approve changes in the whole folder.
     #[must_use]
     pub fn has_enough_approvers(&self, rule: &ChangeRule, now: Stamp) -> bool {
