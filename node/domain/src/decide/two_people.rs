@@ -38,6 +38,7 @@ impl Desk<'_> {
         };
         let tied = [(own, requester), (requester, own)].into_iter().find(depends);
         if tied.is_none() && own != requester && state.confirmed_at(requester).is_some_and(|confirmed| asked < confirmed) {
+            let requester = state.label(requester);
             return format!(". The request is older than the confirmation of {requester}, who can cancel and repeat it");
         }
         tied.filter(|_| state.members().level() >= MAINTENANCE_LEVEL).map_or_else(String::new, |(user, _)| {
@@ -69,7 +70,7 @@ impl Desk<'_> {
         let creators = state.hands_of_login(asked_by);
         let requester = state.person(asked_by).with_tokens(now).through(makers.iter().filter(|name| !creators.contains(*name)));
         if let Some(why) = caller.why_same(&requester.since(asked)) {
-            let advice = self.how_to_confirm(asked_by, asked);
+            let (advice, asked_by) = (self.how_to_confirm(asked_by, asked), state.label(asked_by));
             return Some(format!(
                 "you and the requester {asked_by} count as one person, because {why}: ask another approver{advice}"
             ));
@@ -77,6 +78,7 @@ impl Desk<'_> {
         approved_by.iter().filter(|other| *other != caller.name).find_map(|other| {
             let earlier = state.person(other).with_tokens(now).since(asked);
             let why = caller.why_same_by_reset(&earlier).or_else(|| caller.why_duplicate_of(&earlier))?;
+            let other = state.label(other);
             Some(format!("{other} has already approved it, and you count as one person, because {why}: ask another approver"))
         })
     }
@@ -87,6 +89,7 @@ impl Desk<'_> {
         // Whoever asked may have made the caller's token, in another name.
         let is_requester = who == asked_by || self.state.areas.entities.all_logins_of(who).contains(asked_by);
         if !is_requester && self.state.hands(self.token).contains(asked_by) {
+            let (asked_by, who) = (self.state.label(asked_by), self.state.label(who));
             return Some(format!(
                 "{asked_by} requested it and also created the user or token of {who}, so both count as one person. Ask an approver whose \
                  login {asked_by} did not create"

@@ -24,14 +24,14 @@ pub struct Approvals<'a> {
 
 impl Approvals<'_> {
     /// Refuses `what` if too few are valid.
-    pub(in crate::decide) fn require(self, what: String, needed: u32) -> Result<(), Rejection> {
+    pub(in crate::decide) fn require(self, state: &State, what: String, needed: u32) -> Result<(), Rejection> {
         let Approvals { counting, lapsed } = self;
         if counting.len() >= needed as usize {
             return Ok(());
         }
         let mut found = format!("{} of {needed} approvals", counting.len());
         if !lapsed.is_empty() {
-            let who: Vec<_> = lapsed.into_iter().map(PrincipalName::as_str).collect();
+            let who: Vec<_> = lapsed.into_iter().map(|who| state.label(who)).collect();
             found += &format!(" ({} approved it but no longer has permission to)", who.join(", "));
         }
         Err(Rejection::Conflict { path: what, found, expected: "approved".into() })
@@ -41,9 +41,11 @@ impl Approvals<'_> {
 impl Desk<'_> {
     /// That as many approved a plan as its target wants, and could do so still.
     pub(super) fn check_approved(&self, plan: &Promotion) -> Result<(), Rejection> {
-        self.state
-            .approvals(plan, self.context.stamp)
-            .require(format!("promotion {}", plan.id), self.state.approvals_needed(plan))
+        self.state.approvals(plan, self.context.stamp).require(
+            self.state,
+            format!("promotion {}", plan.id),
+            self.state.approvals_needed(plan),
+        )
     }
 
     /// An alert if one person may have asked for `what` and approved it under another name, or approved it under two. That is not refused, because an

@@ -93,7 +93,10 @@ impl Desk<'_> {
         }
         let who = &self.token.principal;
         if plan.approved_by.iter().any(|other| self.state.are_one(who, other, self.context.stamp)) {
-            return Err(Rejection::Exists { what: "approval of promotion".into(), name: format!("{id} by {who}") });
+            return Err(Rejection::Exists {
+                what: "approval of promotion".into(),
+                name: format!("{id} by {}", self.state.label(who)),
+            });
         }
         let mut events = vec![Event::Guard(GuardEvent::PromotionApproved { promotion: id, to: plan.to.clone() })];
         if self.state.approvals(plan, self.context.stamp).counting.len() + 1 == self.state.approvals_needed(plan) as usize {

@@ -113,7 +113,10 @@ impl Desk<'_> {
         // A second approval by the same person is accepted if it is the last one needed. That happens if somebody else had approved too, lost
         // the right to do so, and got it back.
         if !is_enough && emergency.approved_by.iter().any(is_same) {
-            return Err(Rejection::Exists { what: "approval of emergency".into(), name: format!("{id} by {who}") });
+            return Err(Rejection::Exists {
+                what: "approval of emergency".into(),
+                name: format!("{id} by {}", self.state.label(who)),
+            });
         }
         let approved = RotationEvent::EmergencyApproved { environment: environment.clone(), emergency: id, is_enough };
         let what = format!("emergency {id} in {environment}");
@@ -136,6 +139,7 @@ impl Desk<'_> {
         let (asked_by, paths) = (&emergency.asked_by, emergency.paths.iter().map(SecretPath::as_str).collect::<Vec<_>>());
         let could = self.state.could(asked_by, Capability::Update, (environment, &paths), self.context.stamp);
         (!could).then(|| {
+            let asked_by = self.state.label(asked_by);
             format!("{asked_by} requested it, but no longer has permission to rotate all of those secrets: request it again")
         })
     }

@@ -99,7 +99,11 @@ impl<'a> Person<'a> {
     /// Why both count as one person; `None` if they are two.
     pub(crate) fn why_same(&self, other: &Person<'a>) -> Option<String> {
         if self.state.areas.entities.all_logins_of(self.name).contains(other.name) {
-            return Some(format!("{} and {} are logins of one entity", self.name, other.name));
+            return Some(format!(
+                "{} and {} are logins of one entity",
+                self.state.label(self.name),
+                self.state.label(other.name)
+            ));
         }
         let created = self.why_created_by(other).or_else(|| other.why_created_by(self));
         created
@@ -129,7 +133,7 @@ impl<'a> Person<'a> {
     fn why_created_by(&self, other: &Person<'a>) -> Option<String> {
         self.controllers.contains(other.name).then(|| {
             let what = if self.state.creators(self.name).contains(other.name) { "the login" } else { "a token" };
-            format!("{} created {what} of {}", other.name, self.name)
+            format!("{} created {what} of {}", self.state.label(other.name), self.state.label(self.name))
         })
     }
 
@@ -142,13 +146,13 @@ impl<'a> Person<'a> {
             let more = if names.contains(other.name) {
                 String::new()
             } else if let Some((second, _)) = theirs.iter().find(|(_, by)| names.contains(*by)) {
-                format!(" and of {second}")
+                format!(" and of {}", state.label(second))
             } else if other.controllers.contains(by) && !state.creators(login).contains(by) {
-                format!(" and created the login or token of {}", other.name)
+                format!(" and created the login or token of {}", state.label(other.name))
             } else {
                 return None;
             };
-            Some(format!("{by} reset the credentials of {login}{more}"))
+            Some(format!("{} reset the credentials of {}{more}", state.label(by), state.label(login)))
         })
     }
 

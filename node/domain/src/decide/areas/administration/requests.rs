@@ -146,7 +146,7 @@ pub(in crate::decide) fn why_dependent(
     }
     let is_harmless = |name: &PrincipalName| state.areas.entities.all_logins_of(name).iter().any(has_nothing_to_gain);
     if let Some(common) = person.possible_users().iter().find(|name| behind_request.contains(*name) && !is_harmless(name)) {
-        return Some(format!("{common} created or reset the logins on both sides of this request"));
+        return Some(format!("{} created or reset the logins on both sides of this request", state.label(common)));
     }
     // Such a person is judged by when they logged in, which `why_not_another` does.
     if state.members().level() >= APPROVALS_LEVEL && state.issuer_of(approver).is_some_and(|role| role.is_interactive()) {
@@ -154,7 +154,10 @@ pub(in crate::decide) fn why_dependent(
     }
     let controls =
         |name: &&PrincipalName| !is_harmless(name) && has_token(state, name, now, |token| state.may_log_in_as(token, approver));
-    behind_request.iter().find(controls).map(|name| format!("{name} controls who can log in as {approver}"))
+    behind_request
+        .iter()
+        .find(controls)
+        .map(|name| format!("{} controls who can log in as {}", state.label(name), state.label(approver)))
 }
 
 /// Whether the next login of `who`, or a valid token of theirs, passes the test.

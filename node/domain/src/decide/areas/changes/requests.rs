@@ -46,7 +46,10 @@ pub(super) fn approve(desk: &Desk<'_>, request: &ChangeRequest) -> Result<Vec<Ev
         return Err(denied(desk, request, "approve", &why));
     }
     if approved_by.iter().any(|other| desk.state.are_one(who, other, desk.context.stamp)) {
-        return Err(Rejection::Exists { what: "approval of change request".into(), name: format!("{id} by {who}") });
+        return Err(Rejection::Exists {
+            what: "approval of change request".into(),
+            name: format!("{id} by {}", desk.state.label(who)),
+        });
     }
     if approved_by.len() >= limits::CHANGE_APPROVERS_MAX {
         return Err(Rejection::Limit(format!("a request can have at most {} approvals", limits::CHANGE_APPROVERS_MAX)));
@@ -96,7 +99,11 @@ pub(super) fn check_applicable(desk: &Desk<'_>, request: &ChangeRequest) -> Resu
     if rules::may_override(desk, request) {
         return Ok(());
     }
-    desk.state.change_approvals(request, desk.context.stamp).require(request.name(), kinds::needed(desk.state, &request.change))
+    desk.state.change_approvals(request, desk.context.stamp).require(
+        desk.state,
+        request.name(),
+        kinds::needed(desk.state, &request.change),
+    )
 }
 
 /// A request exists only for its requester, for auditors, and for those who may approve or apply it.
