@@ -135,6 +135,7 @@ pub(super) fn open_door(
         gate: gate.clone(),
         lists: Lists::default(),
         http: config.http.clone(),
+        report_access: node_areas::OBJECT_CATALOG.report_access,
     })
 }
 

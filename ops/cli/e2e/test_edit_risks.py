@@ -92,6 +92,13 @@ class Risks(Case):
         )
         self.check("too few approvers remain for changes of access", "policy update administrator --add-deny '*:*:approve'")
         self.check("too few approvers remain for changes in staging:pay/", "policy delete approver")
+        for command, words in [
+            ("delete administrator", "Warning: no administrator remains"),
+            ("delete approver", "Warning: too few approvers remain for changes in staging:pay/"),
+            ("update approver --add-allow 'staging:pay/*:list'", "^$"),
+        ]:
+            consequences = self.json(f"holdfast policy {command} --propose")["consequences"]
+            self.assertRegex(" ".join(text for text in consequences if text.startswith("Warning")), words)
 
         posture = "HOLDFAST_ENV= holdfast posture --kind too-few-approvers"
         self.assertEqual(self.json(posture)["findings"], [])

@@ -9,7 +9,7 @@ use crate::request::operation_metrics::record_metrics;
 use crate::request::refusals::Refusals;
 use crate::request::streams::Streams;
 use crate::request::throttle::Throttle;
-use crate::request::{Asked, Call, Caller, Shown, UnwrapLocks, Warnings};
+use crate::request::{Asked, Call, Caller, Shown, Transition, UnwrapLocks, Warnings};
 use crate::rotation::Pulse;
 use crate::traces::{Outcome, Traces};
 use axum::http::HeaderMap;
@@ -74,6 +74,8 @@ pub struct ServiceContext {
     pub lists: Lists,
     /// The public URL and the trusted proxies.
     pub http: HttpConfig,
+    /// `ObjectCatalog::report_access`, for change requests.
+    pub report_access: fn(&Transition, &mut proto::v1::EditReport),
 }
 
 /// The committed outcome of a call.

@@ -95,6 +95,23 @@ impl Edit {
 }
 
 impl ServiceContext {
+    /// The risks to access that an edit from `before` to `after` would report, such as leaving no administrator.
+    pub(crate) async fn access_risks(
+        &self,
+        caller: &Caller,
+        before: &Arc<View>,
+        after: Arc<View>,
+    ) -> Result<Vec<String>, Refused> {
+        let (report_access, transition) =
+            (self.report_access, Transition { before: before.clone(), after, caller: caller.clone() });
+        let risks = tokio::task::spawn_blocking(move || {
+            let mut report = v1::EditReport::default();
+            report_access(&transition, &mut report);
+            report.risks
+        });
+        risks.await.map_err(|error| Refused::fault("describing a change request", &error))
+    }
+
     /// As `decided`. An edit that is not applied is recorded as refused, and its handler gets the view that it would have led to.
     pub(super) fn decide_edit<'a>(
         &'a self,

@@ -9,6 +9,7 @@ mod show;
 
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
+use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::changes::{Change, ChangesCommand};
@@ -74,13 +75,13 @@ impl ChangesService {
         if let Some(Change::Rule { after: Some(rule), .. }) = state.areas().changes.request(id).map(|request| &request.change) {
             rules::unresolved_exceptions(state, rule).into_iter().for_each(|warning| caller.warn(warning));
         }
-        answer(&caller, &done, id)
+        self.answer(&caller, &done, id).await
     }
 
     async fn get(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
         let (caller, message) = self.0.receive(call, Operation::ChangeRead);
         let read = command(ChangesCommand::Read { id: message.id });
-        answer(&caller, &self.0.submit(&caller, &message, Ok(read)).await?, message.id)
+        self.answer(&caller, &self.0.submit(&caller, &message, Ok(read)).await?, message.id).await
     }
 
     async fn reveal(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::RevealChangeResponse> {
@@ -104,39 +105,49 @@ impl ChangesService {
     async fn approve(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::ChangeApprove);
         let approve = command(ChangesCommand::Approve { id: message.id });
-        answer(&caller, &self.0.submit(&caller, &message, Ok(approve)).await?, message.id)
+        self.answer(&caller, &self.0.submit(&caller, &message, Ok(approve)).await?, message.id).await
     }
 
     async fn reject(&self, call: Call<v1::RejectChangeRequest>) -> Reply<v1::ChangeRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::ChangeReject);
         let reject = command(ChangesCommand::Reject { id: message.id, reason: message.reason.clone() });
-        answer(&caller, &self.0.submit(&caller, &message, Ok(reject)).await?, message.id)
+        self.answer(&caller, &self.0.submit(&caller, &message, Ok(reject)).await?, message.id).await
     }
 
     async fn cancel(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::ChangeCancel);
         let cancel = command(ChangesCommand::Cancel { id: message.id });
-        answer(&caller, &self.0.submit(&caller, &message, Ok(cancel)).await?, message.id)
+        self.answer(&caller, &self.0.submit(&caller, &message, Ok(cancel)).await?, message.id).await
     }
 
     async fn apply(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::ChangeApply);
         let parse = || items::apply_command(&self.0, &caller, message.id);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
-        answer(&caller, &done, message.id)
+        self.answer(&caller, &done, message.id).await
+    }
+
+    /// Unlike a list, this includes the approvers and the risks, which examine every login.
+    async fn answer(&self, caller: &Caller, done: &Done, id: u64) -> Reply<v1::ChangeRequest> {
+        let state = &done.view.state;
+        let request = state.areas().changes.request(id).ok_or_else(|| Rejection::not_found("change request", id))?;
+        let (mut shown, after) = {
+            // The call has succeeded, even if its token has been revoked since.
+            let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
+            let shown = show::with_approvers(state, request, show::request(state, asking.as_ref(), request, done.index));
+            let after = asking.and_then(|asking| state.after_admin_change(&asking, request));
+            (shown, after.map(|state| Arc::new(View { state, chain: done.view.chain })))
+        };
+        if let Some(after) = after {
+            let risks = self.0.access_risks(caller, &done.view, after).await?;
+            shown.consequences.extend(risks.iter().map(|risk| format!("Warning: {risk}.")));
+        }
+        Ok(shown)
     }
 }
 
 fn command(command: ChangesCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Changes(command)))
-}
-
-fn answer(caller: &Caller, done: &Done, id: u64) -> Reply<v1::ChangeRequest> {
-    let state = &done.view.state;
-    let request = state.areas().changes.request(id).ok_or_else(|| Rejection::not_found("change request", id))?;
-    // The call has succeeded, even if its token has been revoked since.
-    let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
-    Ok(show::with_approvers(state, request, show::request(state, asking.as_ref(), request, done.index)))
 }
 
 impl Asked for v1::SetChangeRuleRequest {

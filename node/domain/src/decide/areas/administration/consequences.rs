@@ -36,12 +36,16 @@ impl State {
     /// As `admin_consequences`, as far as the caller may know them. Anyone can request a policy, which must not reveal its rules.
     #[must_use]
     pub fn admin_consequences_for(&self, asking: Option<&Asking<'_>>, change: &AdminChange) -> Vec<String> {
+        if self.may_know_consequences(asking, change) { self.admin_consequences(change) } else { vec![headline(self, change)] }
+    }
+
+    pub(in crate::decide) fn may_know_consequences(&self, asking: Option<&Asking<'_>>, change: &AdminChange) -> bool {
         let may = |capability: Capability, subject: &str| {
             asking.is_some_and(|asking| self.authorize(asking, capability, None, subject).is_ok())
         };
         let administers = may(Capability::Identities, &change.request.subject())
             && change.request.policies().iter().all(|policy| may(Capability::Policies, policy.as_str()));
-        if administers || may(Capability::Audit, "") { self.admin_consequences(change) } else { vec![headline(self, change)] }
+        administers || may(Capability::Audit, "")
     }
 }
 

@@ -1,7 +1,7 @@
 //! What a caller is shown of rules and requests. The actions come from the checks that decide them, so the two cannot drift apart.
 
 use super::{approvers, kinds, requests, rules};
-use crate::areas::changes::{ChangeRequest, ChangeRule};
+use crate::areas::changes::{Change, ChangeRequest, ChangeRule};
 use crate::decide::eligibility::{Approvers, Headcount, approving_rules, is_root_token};
 use crate::decide::{Approvals, Context, Desk};
 use crate::ids::{PrincipalName, Stamp};
@@ -44,6 +44,22 @@ impl State {
     #[must_use]
     pub fn may_apply_change(&self, asking: &Asking<'_>, request: &ChangeRequest) -> bool {
         request.is_open(asking.now) && self.as_caller(asking, |desk| requests::check_applicable(desk, request).is_ok())
+    }
+
+    /// The state after an open request that changes policies or their holders, as if it had its approvals. `None` for other requests,
+    /// if it cannot be applied, or if the caller may not know its consequences.
+    #[must_use]
+    pub fn after_admin_change(&self, asking: &Asking<'_>, request: &ChangeRequest) -> Option<State> {
+        let Change::Admin(change) = &request.change else { return None };
+        if !request.is_open(asking.now)
+            || change.request.policies().is_empty()
+            || !self.may_know_consequences(Some(asking), change)
+        {
+            return None;
+        }
+        kinds::check_fresh(self, &request.change).ok()?;
+        let (events, _) = self.as_caller(asking, |desk| kinds::effects(desk, request, &[])).ok()?;
+        self.after_events(&events, Stamp(self.stamp().0 + 1), &request.requested_by).ok()
     }
 
     /// The state of a request, in a word.
