@@ -105,4 +105,4 @@ class Risks(Case):
         self.sh("holdfast policy delete approver --yes && holdfast user disable omar --yes")
         [finding] = self.json(posture)["findings"]
         self.assertEqual((finding["subject"], finding["severity"]), ("staging:pay/", "warning"))
-        self.sh(finding["fix"])
+        self.sh(finding["fix"], APPROVER="user/ben")

@@ -51,6 +51,8 @@ OF_ACCESS = [
     ("shared-approver", "ben"),
     ("likely-duplicate", "twin"),
     ("too-few-approvers", "production:other/"),
+    ("wide-policy", "recent"),
+    ("wide-policy", "operators"),
     ("capacity", "alert-sinks"),
 ]
 
@@ -97,7 +99,8 @@ class AdviceCase(PostureCase):
         """)
 
     def administer(self, command, stdin=""):
-        return self.sh(command, stdin, HOLDFAST_TOKEN_FILE="administrator", HOLDFAST_YES="true", ENVIRONMENT="staging")
+        choices = {"ENVIRONMENT": "staging", "FOLDER": "app"}
+        return self.sh(command, stdin, HOLDFAST_TOKEN_FILE="administrator", HOLDFAST_YES="true", **choices)
 
     def check_daily_work(self):
         self.write(".holdfast.toml", 'environment = "staging"\nprefixes = ["app/"]\n')
@@ -260,6 +263,9 @@ class PlantedAccess(AdviceCase):
             holdfast role put apps --policy application; holdfast machine create by-role --role apps
             holdfast machine create bound --policy application --bind-env staging
             holdfast token create script --policy application --ttl 1h --out script
+            holdfast policy put recent --allow '*:*:read,list' --allow 'staging:*:read'
+            holdfast policy put operators --allow '*:*:read,update,policies'
+            for number in $(seq 9); do holdfast user create staff$number --policy recent --password-file password; done
             holdfast machine create almighty --policy root
             holdfast put production:locked/key --generate 40,hex
             printf 'from a vendor' | holdfast put production:locked/issued -
@@ -300,6 +306,13 @@ class PlantedAccess(AdviceCase):
     def fix(self, finding):
         """Runs the command as it is printed, and does what the finding says that it needs."""
         command, needs = finding["fix"], finding["needs"] or ""
+        if "another person" in needs:
+            known, needed = map(int, re.search(r"(\d+) known, (\d+) needed", finding["detail"]).groups())
+            for number in range(known, needed):
+                (current,) = self.listed(finding["kind"], finding["subject"])
+                self.administer(f"APPROVER=user/staff{number + 1}; {current['fix']}")
+            self.assertEqual(self.listed(finding["kind"], finding["subject"]), [])
+            return
         if "own choice" in needs:
             self.sh("holdfast login ben --password-file password --out ben")
             self.sh("holdfast --token-file ben user password ben --password-file -", "nobody else knows this one")
@@ -311,10 +324,6 @@ class PlantedAccess(AdviceCase):
             self.administer(f"{command} --revoke")
         elif "two commands" in needs:
             self.administer(re.search('holdfast entity distinct [^"]+', printed)[0])
-        elif "another person" in needs:
-            known, needed = map(int, re.search(r"(\d+) known, (\d+) needed", finding["detail"]).groups())
-            for number in range(known, needed):
-                self.sh(f"holdfast user create approver{number} --policy administrator --password-file password")
         elif "what to remove" in needs:
             self.administer("for number in $(seq 10); do holdfast alert sink delete log$number; done")
 
@@ -399,11 +408,11 @@ class Features(PostureCase):
         self.sh("holdfast get $APP/a -e production", HOLDFAST_TOKEN=token)
         self.fails(4, "may not", "holdfast policy review", HOLDFAST_TOKEN=token)
 
-    def test_the_fix_for_a_new_or_administrative_wide_policy_removes_nothing(self):
-        for capabilities, command in [("read", "review"), ("read,policies", "get")]:
+    def test_the_fix_for_a_new_or_administrative_wide_policy_needs_a_folder(self):
+        for capabilities in ["read", "read,policies"]:
             self.token(f"*:*:{capabilities}")
             found = self.findings("--kind wide-policy", HOLDFAST_ENV="")["wide-policy", self.app]
-            self.assertEqual(found["fix"], f"holdfast policy {command} {self.app}")
+            self.assertIn("FOLDER", self.attempt(found["fix"]).stderr)
 
     def test_a_review_keeps_promote_only_where_it_was_used_and_begins_with_the_cluster(self):
         def environments():

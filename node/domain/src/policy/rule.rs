@@ -56,7 +56,8 @@ impl Rule {
     }
 
     /// `ENV:PATH:CAPABILITIES`, as the command line takes it.
-    pub(crate) fn as_argument(&self) -> String {
+    #[must_use]
+    pub fn as_argument(&self) -> String {
         let environment = self.environment.as_ref().map_or("*", EnvironmentName::as_str);
         format!("{environment}:{}:{}", self.path, Vec::from_iter(self.capabilities.words()).join(","))
     }

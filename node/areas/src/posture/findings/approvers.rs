@@ -3,11 +3,15 @@
 use super::access::section;
 use super::finding::{Finding, Kind};
 use super::{Inputs, Survey};
+use node_domain::State;
 use node_domain::areas::changes::ChangeRule;
 use node_domain::decide::Headcount;
 use node_domain::guard::Severity;
 use node_domain::policy::Capability;
 use proto_text::shell_word;
+
+/// Leaves room for a prefix and a number in the name of a policy.
+const PLACE_CHARS_MAX: usize = 45;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let (viewer, state) = (inputs.viewer, inputs.viewer.state());
@@ -17,10 +21,10 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     }
     let (approvers, rules) = (state.approvers(viewer.now), state.areas().changes.rules());
     let visible = rules.filter(|rule| viewer.asking().is_none_or(|asking| state.may_see_change_rule(&asking, rule)));
-    survey.findings.extend(visible.filter_map(|rule| too_few(rule, approvers.headcount(rule))));
+    survey.findings.extend(visible.filter_map(|rule| too_few(state, rule, approvers.headcount(rule))));
 }
 
-fn too_few(rule: &ChangeRule, count: Headcount) -> Option<Finding> {
+fn too_few(state: &State, rule: &ChangeRule, count: Headcount) -> Option<Finding> {
     if count.is_enough() {
         return None;
     }
@@ -30,7 +34,28 @@ fn too_few(rule: &ChangeRule, count: Headcount) -> Option<Finding> {
         (Severity::Note, "an approver's own changes")
     };
     let detail = format!("too few people can approve {whose} in this folder ({} known, {} needed)", count.people, count.needed);
-    let fix = format!("holdfast audit access {} --capability approve", shell_word(&format!("{}any", rule.place())));
-    let found = Finding::new(Kind::TooFewApprovers, severity, &rule.place(), detail, fix);
-    Some(found.needs("another person with `approve` there: a confirmed user, or one who has logged in through SSO or LDAP"))
+    let found = Finding::new(Kind::TooFewApprovers, severity, &rule.place(), detail, add_approver(state, rule));
+    Some(
+        found.needs(
+            "another person in that variable: user/NAME of a confirmed user, or the email address of an SSO or LDAP login",
+        ),
+    )
+}
+
+/// Grants a policy that only allows approving in the folder. No existing policy is replaced.
+fn add_approver(state: &State, rule: &ChangeRule) -> String {
+    let place = rule.place();
+    let allow = format!("{place}*:approve");
+    let words = place.split(|character: char| !character.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let stem = format!("approver-{:.PLACE_CHARS_MAX$}", Vec::from_iter(words).join("-").to_ascii_lowercase());
+    let grant = |name: &str| format!("holdfast policy grant {name} --to \"${{APPROVER:?}}\"");
+    let (mut name, mut number) = (stem.clone(), 1_u32);
+    while let Some(policy) = state.policies().find(|policy| policy.name().as_str() == name) {
+        if matches!(policy.native_rules(), [only] if !only.deny && only.conditions.is_empty() && only.as_argument() == allow) {
+            return grant(&name);
+        }
+        number += 1;
+        name = format!("{stem}-{number}");
+    }
+    format!("holdfast policy put {name} --allow {} --if-version 0 && {}", shell_word(&allow), grant(&name))
 }

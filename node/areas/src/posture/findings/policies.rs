@@ -6,7 +6,7 @@ use super::{Inputs, Survey};
 use crate::access::holders::{self, Holder, Source};
 use node_domain::areas::posture::limits::DAY_MS;
 use node_domain::guard::Severity;
-use node_domain::ids::{EnvironmentName, Stamp};
+use node_domain::ids::EnvironmentName;
 use node_domain::policy::{Capability, PathPattern, Policy, Rule};
 use node_domain::token::Login;
 use proto_text::starters::{self, APPLICATION, DEVELOPER, POLICIES, SESSIONS};
@@ -16,6 +16,8 @@ use std::collections::BTreeSet;
 const REVIEW_AFTER_MS: u64 = 30 * DAY_MS;
 /// Only a person knows where an application runs, and a guess could cut it off. Without the variable, a shell runs nothing.
 const ENVIRONMENT: &str = "${ENVIRONMENT:?}";
+const ON_VALUES: [Capability; 5] =
+    [Capability::Read, Capability::Create, Capability::Update, Capability::Delete, Capability::Destroy];
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let (viewer, state) = (inputs.viewer, inputs.viewer.state());
@@ -25,7 +27,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let all = state.policies().map(|policy| &**policy.for_display());
     let visible = all.filter(|policy| viewer.may_see(Capability::Policies, policy.name.as_str()));
     let reviewable = visible.filter(|policy| state.is_reviewable(&policy.name));
-    survey.findings.extend(reviewable.filter_map(|policy| wide(policy, viewer.now)));
+    survey.findings.extend(reviewable.filter_map(|policy| wide(inputs, policy)));
     if inputs.scope.wants(Kind::OutdatedPolicy) {
         check_starters(inputs, survey);
     }
@@ -40,9 +42,7 @@ fn check_starters(inputs: &Inputs<'_>, survey: &mut Survey) {
         let (environment, path, capability) = SESSIONS;
         let fix = format!("holdfast policy update {DEVELOPER} --add-allow {environment}:{path}:{capability}");
         let found = note(DEVELOPER, "its holders cannot start a session with it", fix);
-        let own = viewer.asking().map(|asking| Holder::of_token(state, asking.token));
-        let is_held = own.is_some_and(|own| !own.is_root() && !own.ways_to(DEVELOPER).is_empty());
-        survey.findings.push(if is_held { found.proposed() } else { found });
+        survey.findings.push(if is_held(inputs, DEVELOPER) { found.proposed() } else { found });
     }
     if !is_outdated(APPLICATION) {
         return;
@@ -113,35 +113,50 @@ fn note(subject: &str, detail: &str, fix: String) -> Finding {
 
 /// A policy is wide if it allows access to the values of all environments, or reading all of one, without any condition.
 /// The rules of starter policies are wide on purpose.
-fn wide(policy: &Policy, now: Stamp) -> Option<Finding> {
-    use Capability::{Create, Delete, Destroy, Read, Update};
+fn wide(inputs: &Inputs<'_>, policy: &Policy) -> Option<Finding> {
     let open = || {
         policy.rules.iter().filter(|rule| {
             !rule.deny && rule.conditions.is_empty() && rule.path == PathPattern::every() && !is_starter_rule(policy, rule)
         })
     };
     let has = |rule: &Rule, any_of: &[Capability]| any_of.iter().any(|capability| rule.capabilities.has(*capability));
-    let everywhere = open().find(|rule| rule.environment.is_none() && has(rule, &[Read, Create, Update, Delete, Destroy]));
-    let rule = everywhere.or_else(|| open().find(|rule| has(rule, &[Read])))?;
+    let everywhere = open().find(|rule| rule.environment.is_none() && has(rule, &ON_VALUES));
+    let rule = everywhere.or_else(|| open().find(|rule| has(rule, &[Capability::Read])))?;
     let (severity, place) =
         rule.environment.as_ref().map_or((Severity::Warning, "all environments"), |name| (Severity::Note, name.as_str()));
     let detail = format!("it allows {} on every path of {place}", Vec::from_iter(rule.capabilities.words()).join(", "));
     // Administrators need permissions that they rarely use, and may be unable to grant themselves a removed one again.
-    let (fix, needs) = if policy.rules.iter().any(|rule| !rule.deny && rule.capabilities.has(Capability::Policies)) {
-        (
-            format!("holdfast policy get {}", policy.name),
-            "narrower policies for daily work; keep this one for a few administrators",
-        )
-    } else if now < policy.updated.plus_ms(REVIEW_AFTER_MS) {
-        (
-            format!("holdfast policy review {}", policy.name),
-            "a month of use, because its proposal removes every unused permission",
-        )
+    let administers = policy.rules.iter().any(|rule| !rule.deny && rule.capabilities.has(Capability::Policies));
+    let name = policy.name.as_str();
+    let found = |fix: String| Finding::new(Kind::WidePolicy, severity, name, detail, fix);
+    if !administers && policy.updated.plus_ms(REVIEW_AFTER_MS) <= inputs.viewer.now {
+        let fix = format!("holdfast policy review {name} --apply");
+        return Some(found(fix).needs("a review of its proposal, which removes every unused permission"));
+    }
+    if inputs.viewer.state().policy(&policy.name).is_some_and(|stored| stored.native().is_none()) {
+        return Some(found(format!("holdfast policy get {name}")).needs("narrower paths, written with `vault policy write`"));
+    }
+    let too_wide = open().filter(|rule| has(rule, &[Capability::Read]) || (rule.environment.is_none() && has(rule, &ON_VALUES)));
+    let flags: Vec<String> = too_wide.map(limit_to_folder).collect();
+    let found = found(format!("holdfast policy update {name} {}", flags.join(" ")));
+    Some(if is_held(inputs, name) {
+        found.proposed().needs("the folder that its holders use in that variable, an approval, and then `holdfast change apply`")
     } else {
-        (
-            format!("holdfast policy review {} --apply", policy.name),
-            "a review of its proposal, which removes every unused permission",
-        )
-    };
-    Some(Finding::new(Kind::WidePolicy, severity, policy.name.as_str(), detail, fix).needs(needs))
+        found.needs("the folder that its holders use in that variable; `holdfast policy review` shows their use")
+    })
+}
+
+/// The flags that limit a rule's access to values to one folder, and keep its other capabilities.
+fn limit_to_folder(rule: &Rule) -> String {
+    let environment = rule.environment.as_ref().map_or("*", EnvironmentName::as_str);
+    let (limited, kept): (Vec<&str>, Vec<&str>) =
+        rule.capabilities.words().partition(|word| ON_VALUES.iter().any(|one| one.word() == *word));
+    let kept = if kept.is_empty() { String::new() } else { format!(" --add-allow '{environment}:*:{}'", kept.join(",")) };
+    format!("--remove-allow '{}' --add-allow \"{environment}:${{FOLDER:?}}/*:{}\"{kept}", rule.as_argument(), limited.join(","))
+}
+
+/// Editing a policy that one holds needs an approval.
+fn is_held(inputs: &Inputs<'_>, policy: &str) -> bool {
+    let own = inputs.viewer.asking().map(|asking| Holder::of_token(inputs.viewer.state(), asking.token));
+    own.is_some_and(|own| !own.is_root() && !own.ways_to(policy).is_empty())
 }
