@@ -89,7 +89,11 @@ def test_two_administrators_go_through_a_year(firm):
     # Another CA could be omar's own. Only a session from before the change can say that it is not.
     answer = configure_provider(firm, omar, oidc_discovery_ca_pem=firm.ca_file.read_text())
     assert "issuer confirm oidc.people" in str(answer["warnings"])
-    firm.login("nia")
+    assert "count as one person" in str(firm.json("omar", "holdfast break-glass profile get outage"))
+    firm.login("nia", "dina")
+    drill = firm.json("dina", "holdfast break-glass drill outage")["id"]
+    firm.sh("omar", f"holdfast break-glass approve {drill}", DENIED)
+    firm.sh("dina", f"holdfast break-glass cancel {drill} --yes")
     request = firm.json("omar", "holdfast issuer confirm oidc.people --propose")
     change, listed = request["id"], str([request["display_names"].get(name) for name in request["approvers"]])
     assert "oidc_discovery_ca_pem SHA-256" in str(request)
@@ -97,6 +101,7 @@ def test_two_administrators_go_through_a_year(firm):
     assert "nia@" not in listed
     firm.sh("nia", f"holdfast change approve {change} --yes", DENIED)
     firm.sh("ines", f"holdfast change approve {change} --yes; holdfast change apply {change} --yes")
+    assert "count as one person" not in str(firm.json("omar", "holdfast break-glass profile get outage"))
 
     name_approvers(firm, "ines", "nia")
     firm.sh("ines", "holdfast offboard omar@example.org --revoke --yes")

@@ -46,10 +46,11 @@ impl State {
         let is_author =
             |change: &ProviderChange, name: &PrincipalName| change.authors.iter().any(|by| self.is_same_person(by, name));
         let theirs = Grantee::of_principal(other).and_then(|role| self.unconfirmed_change(&role));
+        // A team that has set up no approvals trusts its unrestricted administrators.
         let is_behind_both = |change: &ProviderChange| {
             let users = self.person(other).through(makers).possible_users();
             let mut behind = users.iter().chain(theirs.into_iter().flat_map(|theirs| &theirs.authors));
-            behind.any(|name| is_author(change, name))
+            (!change.is_by_unrestricted || self.requires_approvals()) && behind.any(|name| is_author(change, name))
         };
         let own =
             self.provider_changes_behind(token).into_iter().find(|change| is_author(change, other) || is_behind_both(change));
@@ -79,7 +80,7 @@ impl State {
             roles.filter(|role| self.auth_mount(Login::Jwt, role.name.as_str()).is_some_and(|found| found.path == mount));
         let change = own.find_map(|role| self.unconfirmed_change(&Grantee::Issuer(role.name.clone())))?;
         let why = self.explain_provider_change(change);
-        Some(format!(
+        self.requires_approvals().then(|| format!(
             "new logins cannot approve protected changes, or each other's promotions and break-glass requests, because {why}. \
              Do that before the earlier sessions expire. If there is no such approver, restore the previous settings"
         ))

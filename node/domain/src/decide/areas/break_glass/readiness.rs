@@ -1,5 +1,6 @@
 //! Whether a profile would work today: who is still there, and who could approve for whom.
 
+use crate::areas::administration::Grantee;
 use crate::areas::break_glass::{Approver, Profile, Requester};
 use crate::identity::{LoginSource, user_principal};
 use crate::ids::PrincipalName;
@@ -37,8 +38,17 @@ impl State {
             }
         }
         warnings.extend(unproven_factors(self, profile));
+        warnings.extend(unconfirmed_providers(self, profile));
         warnings
     }
+}
+
+/// The provider changes that tie the profile's people at their next login. This never refuses a request: earlier sessions are independent.
+fn unconfirmed_providers(state: &State, profile: &Profile) -> BTreeSet<String> {
+    let mut people = requesters(state, profile);
+    people.extend(profile.approvers.iter().map(|approver| approver.name.clone()));
+    let changes = people.iter().filter_map(Grantee::of_principal).filter_map(|role| state.unconfirmed_change(&role));
+    changes.map(|change| format!("new logins count as one person, because {}", state.explain_provider_change(change))).collect()
 }
 
 /// The people whom the profile needs, and whose provider could prove a second factor but did not at their last login. This never refuses a

@@ -128,6 +128,12 @@ fn with_una() -> World {
     team().and(done(create_user("una", &["root"]))).and(logged_in("una"))
 }
 
+fn requiring_approvals(mut world: World) -> World {
+    let change = EnvironmentChange { approvals: Some(2) };
+    world.establish(Command::Guard(Box::new(GuardCommand::SetEnvironment { environment: environment("production"), change })));
+    world
+}
+
 fn new_ca(ca: &'static str) -> Request {
     Box::new(move |world| {
         let custom = [AuthMount::TRUST, "trust_certificate"].map(|name| (name.to_owned(), ca.to_owned())).into();
@@ -139,7 +145,11 @@ fn new_ca(ca: &'static str) -> Request {
 
 /// `cy` logged in before `una` changed the CA, `ana` and `ben` afterwards.
 fn after_new_ca() -> World {
-    with_una().and(done(sso("cy"))).and(by("una", new_ca("first"))).and(done(sso("ana"))).and(done(sso("ben")))
+    requiring_approvals(with_una())
+        .and(done(sso("cy")))
+        .and(by("una", new_ca("first")))
+        .and(done(sso("ana")))
+        .and(done(sso("ben")))
 }
 
 fn confirmed(world: World) -> World {
@@ -172,11 +182,11 @@ fn a_confirmation_leaves_sessions_from_earlier_settings_tied() {
 
 #[test]
 fn setup_needs_no_confirmation_until_a_colleague_uses_any_provider_or_promotions_need_more_approvals() {
-    let is_tied =
-        |world: World| world.and(by("una", oidc_role("people", OTHER))).state.unconfirmed_provider_warning("oidc").is_some();
+    let is_tied = |world: World| {
+        let world = requiring_approvals(world.and(by("una", oidc_role("people", OTHER))));
+        world.state.unconfirmed_provider_warning("oidc").is_some()
+    };
     assert!(!is_tied(with_una()));
     assert!(is_tied(with_una().and(done(ldap("lea", &[], "lea@example.org")))));
-    let (mut world, change) = (with_una(), EnvironmentChange { approvals: Some(2) });
-    world.establish(Command::Guard(Box::new(GuardCommand::SetEnvironment { environment: environment("production"), change })));
-    assert!(is_tied(world));
+    assert!(is_tied(requiring_approvals(with_una())));
 }
