@@ -90,10 +90,8 @@ def test_two_administrators_go_through_a_year(firm):
     answer = configure_provider(firm, omar, oidc_discovery_ca_pem=firm.ca_file.read_text())
     assert "issuer confirm oidc.people" in str(answer["warnings"])
     assert "count as one person" in str(firm.json("omar", "holdfast break-glass profile get outage"))
-    firm.login("nia", "dina")
-    drill = firm.json("dina", "holdfast break-glass drill outage")["id"]
-    firm.sh("omar", f"holdfast break-glass approve {drill}", DENIED)
-    firm.sh("dina", f"holdfast break-glass cancel {drill} --yes")
+    assert "issuer confirm" in firm.sh("dina", "holdfast break-glass drill outage 2>&1", 2)
+    firm.login("nia")
     request = firm.json("omar", "holdfast issuer confirm oidc.people --propose")
     change, listed = request["id"], str([request["display_names"].get(name) for name in request["approvers"]])
     assert "oidc_discovery_ca_pem SHA-256" in str(request)
