@@ -4,6 +4,7 @@ use crate::api::convert;
 use crate::api::writing::sealing;
 use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
+use node_core::engine::sealing::SealingError;
 use node_core::engine::values::ValueKey;
 use node_core::status::{Code, Refused, name_missing_environment};
 use node_domain::decide::Readable;
@@ -179,6 +180,10 @@ impl ServiceContext {
         self.sealing.open(&home.about, readable.clearance(), &payload).map_err(|error| {
             if error.is_damage() {
                 return Unopened::Damaged(format!("secret {} v{} of {environment}: {error}", secret.0, key.1));
+            }
+            // A node that catches up gets a rotated root key after the state that uses it. Clients retry this code on another node.
+            if matches!(error, SealingError::NoRoot { .. }) {
+                return Refused::unavailable(format!("cannot read a value on this node: {error}")).into();
             }
             // The environment may have been sealed since the read was decided.
             sealing(error).into()
