@@ -21,7 +21,7 @@ use crate::{
 #[derive(Args, Clone, Default)]
 pub(crate) struct Changes {
     /// A description of what it is for.
-    #[arg(long, help_heading = "Metadata")]
+    #[arg(long, alias = "note", help_heading = "Metadata")]
     description: Option<String>,
     /// The person or team responsible for the secret.
     #[arg(long, help_heading = "Metadata")]
