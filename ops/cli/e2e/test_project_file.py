@@ -67,8 +67,8 @@ class ProjectFile(Case):
 
     def test_an_import_outside_its_folders_is_pointed_out(self):
         self.write(".env", "$APP_NAME=value")
-        self.fails(0, f"did you mean --prefix {self.app}/?", "holdfast import .env --dry-run")
-        self.assertNotIn("warning", self.sh("holdfast import .env --prefix $APP 2>&1"))
+        self.fails(0, f"--prefix {self.app}/", "holdfast import .env --dry-run")
+        self.assertNotIn(".holdfast.toml", self.sh("holdfast import .env --prefix $APP 2>&1"))
 
     def test_init_loses_no_file(self):
         written = self.read(".holdfast.toml")
@@ -88,7 +88,7 @@ class ProjectFile(Case):
         self.assertEqual(self.read(".holdfast.toml"), earlier)
 
     def test_a_newer_version_is_named_before_its_unknown_settings(self):
-        self.write(".holdfast.toml", 'folder = "a"\nversion = 2\n')
+        self.write(".holdfast.toml", 'later = "a"\nversion = 3\n')
         self.fails(2, "upgrade holdfast", "holdfast ls")
 
     def test_in_another_environment_a_file_without_a_version_gives_the_names_of_both_releases(self):

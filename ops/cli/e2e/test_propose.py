@@ -47,7 +47,7 @@ class Propose(CommandCase):
         self.sh("holdfast token create ana --policy author --out ana; holdfast token create ben --policy reviewer --out ben")
         self.write("value", "planted-one")
         self.write("new.env", "A=planted-a\nlogin=skipped\n")
-        self.fails(3, "name of an environment", f"{ANA} change require prodution:pay/")
+        self.fails(3, "did you mean production:pay/?", f"{ANA} change require prodution:pay/")
         self.sh(f"{ANA} change require pay")
         for command, expected in [
             ("put pay/login user=@value old=@value", "put pay/login"),

@@ -29,8 +29,8 @@ use crate::{
 const EXAMPLES: &str = "\
 Examples:
   holdfast login https://holdfast.example.org
-  holdfast init -e development --prefix app/
-  holdfast put app/db/password
+  holdfast init app
+  holdfast put DB_PASSWORD
   holdfast run -- npm start
 
 Each setting comes from the first of: a flag, a variable, .holdfast.toml, the profile.
@@ -154,7 +154,7 @@ fn translate(arguments: &[OsString], declared_error: clap::Error) -> Result<Tran
         _ if named.is_former_command() => foreign::explained(declared_error, &tree),
         _ => foreign::explained(error, &tree),
     })?;
-    named.translate(arguments, &matches, command())
+    Ok(named.translate(arguments, &matches, command()))
 }
 
 /// The help of the command that lacks a subcommand, as clap shows it when no argument is given.

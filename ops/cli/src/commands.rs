@@ -72,7 +72,8 @@ use proto_client::{Client, v1};
 use crate::{
     exit::{Doing, Failure},
     output,
-    secret_path::{may_be_environment, relative},
+    resolver::{folder_of, located, with_environment, within},
+    secret_path::folder,
     settings::Session,
 };
 
@@ -409,55 +410,6 @@ async fn list_below<T>(
         }
         request.cursor = page.next_cursor;
     }
-}
-
-/// A prefix names a folder: `app` means `app/`. Nodes know that, too; this is for those of earlier releases.
-fn folder(prefix: &str) -> String {
-    if prefix.is_empty() || prefix.ends_with('/') { prefix.to_owned() } else { format!("{prefix}/") }
-}
-
-/// Environment and path of what was named: `production:db/password`, as refusals and alerts say it, or a path in the environment that
-/// is set.
-async fn located(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
-    match with_environment(client, text).await? {
-        Some(found) => Ok(found),
-        None => Ok((session.environment()?, relative(text).to_owned())),
-    }
-}
-
-/// A path or folder of an environment that is known already. One that names another environment is refused: it would be taken for a path.
-async fn within(client: &Client, environment: &str, text: &str) -> Result<String, Failure> {
-    match with_environment(client, text).await? {
-        Some((place, _)) if place != environment => {
-            let what = format!("{text} is not in {environment}");
-            Err(Failure::usage(what, format!("it names the environment {place}"), "name a path without its environment"))
-        }
-        Some((_, path)) => Ok(path),
-        None => Ok(relative(text).to_owned()),
-    }
-}
-
-/// Environment and path of a text that names both.
-async fn with_environment(client: &Client, text: &str) -> Result<Option<(String, String)>, Failure> {
-    let Some((place, path)) = text.split_once(':').filter(|(place, _)| may_be_environment(place)) else { return Ok(None) };
-    let known = client.environments().list(v1::ListEnvironmentsRequest {}).await;
-    let known = known.doing(|| format!("access {text}"))?;
-    let is_known = known.environments.iter().any(|environment| environment.name == place);
-    if !is_known {
-        crate::advice::environments::warn_of_prefix(place, path, &known.environments);
-    }
-    Ok(is_known.then(|| (place.to_owned(), relative(path).to_owned())))
-}
-
-/// Environment and folder that `--prefix` names; without one, all of the environment that is set.
-///
-/// Warns of a prefix that is empty. Most often that is an unset variable: `--prefix "$APP"`, or `--prefix "production:$APP"`.
-async fn folder_of(session: &Session, client: &Client, prefix: Option<&str>) -> Result<(String, String), Failure> {
-    let (environment, path) = located(session, client, prefix.unwrap_or_default()).await?;
-    if prefix.is_some() && path.is_empty() {
-        session.out.warn(&format!("--prefix is empty, so this applies to the whole environment {environment}"));
-    }
-    Ok((environment, folder(&path)))
 }
 
 /// The condition of `--if-version`.

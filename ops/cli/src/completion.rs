@@ -3,6 +3,7 @@
 
 use std::{
     ffi::{OsStr, OsString},
+    sync::OnceLock,
     time::Duration,
 };
 
@@ -16,6 +17,7 @@ use proto_client::{Client, v1};
 use crate::{
     cli,
     commands::program::COMPLETING,
+    resolver::{self, Purpose},
     settings::{Globals, Session, variable},
     spelling,
 };
@@ -50,7 +52,7 @@ fn argument_of(noun: &str, argument: Arg) -> Arg {
         ("ls" | "secret" | "run" | "import" | "export" | "watch" | "audit" | "snapshot" | "promote", "prefix")
         | ("secret", "text")
         | ("route" | "init", "prefix")
-        | ("rotate", "folder") => argument.add(ArgValueCompleter::new(folders)),
+        | ("rotate" | "init", "folder") => argument.add(ArgValueCompleter::new(folders)),
         ("edit", "path") | ("diff" | "copy", "from" | "to") => argument.add(ArgValueCompleter::new(paths)),
         ("route", "path") | ("store", "credential") => argument.add(ArgValueCompleter::new(paths)),
         ("rotate", "path" | "paths" | "target" | "ca") | ("connection", "admin") => argument.add(ArgValueCompleter::new(paths)),
@@ -109,7 +111,16 @@ fn environments(current: &OsStr) -> Vec<CompletionCandidate> {
 }
 
 fn paths(current: &OsStr) -> Vec<CompletionCandidate> {
-    offered(entries(current), current)
+    let mut names = entries(current);
+    // A name without a slash is in the project's folder.
+    if !current.as_encoded_bytes().contains(&b'/')
+        && session().is_some_and(|session| matches!(session.project_folder(), Ok(Some(_))))
+    {
+        names.retain(|name| name.ends_with('/'));
+        let own = entries(OsStr::new("./"));
+        names.extend(own.iter().filter(|name| !name.ends_with('/')).map(|name| name.trim_start_matches("./").to_owned()));
+    }
+    offered(names, current)
 }
 
 fn folders(current: &OsStr) -> Vec<CompletionCandidate> {
@@ -142,10 +153,11 @@ fn entries(current: &OsStr) -> Vec<String> {
     let typed = current.to_string_lossy();
     let folder = typed.rfind('/').map_or("", |end| &typed[..=end]).to_owned();
     ask(async |client, environment| {
-        let (prefix, limit) = (folder, CANDIDATES_MAX);
+        let full = resolver::full_path(&session()?, &folder, Purpose::Folder).ok()?;
+        let (prefix, limit) = (full.clone(), CANDIDATES_MAX);
         let request = v1::ListRequest { environment: environment?, prefix, limit, names_only: true, ..Default::default() };
         let answer = client.secrets().list(request).await.ok()?;
-        Some(answer.entries.into_iter().map(|entry| entry.path).collect())
+        Some(answer.entries.into_iter().map(|entry| entry.path.replacen(&full, &folder, 1)).collect())
     })
 }
 
@@ -159,13 +171,18 @@ fn words() -> impl Iterator<Item = OsString> {
     std::env::args_os().skip_while(|word| word != "--").skip(1)
 }
 
+fn session() -> Option<Session> {
+    static GLOBALS: OnceLock<Option<Globals>> = OnceLock::new();
+    let parse =
+        || Globals::from_arg_matches(&cli::standard_command().ignore_errors(true).try_get_matches_from(words()).ok()?).ok();
+    let globals = GLOBALS.get_or_init(parse).clone()?;
+    Session::new(Globals { timeout: Some(PATIENCE), quiet: true, ..globals }, &variable).ok()
+}
+
 /// Asks the cluster that the words on the command line so far, the variables and the profile name. Nothing where it does not answer: a
 /// shell has no place for errors.
 fn ask(question: impl AsyncFnOnce(Client, Option<String>) -> Option<Vec<String>>) -> Vec<String> {
-    let Ok(matches) = cli::standard_command().ignore_errors(true).try_get_matches_from(words()) else { return Vec::new() };
-    let Ok(globals) = Globals::from_arg_matches(&matches) else { return Vec::new() };
-    let globals = Globals { timeout: Some(PATIENCE), quiet: true, ..globals };
-    let Ok(session) = Session::new(globals, &variable) else { return Vec::new() };
+    let Some(session) = session() else { return Vec::new() };
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return Vec::new() };
     let answer = runtime.block_on(async { question(session.client().await.ok()?, session.environment().ok()).await });
     answer.unwrap_or_default()

@@ -32,6 +32,8 @@ use crate::{
 const VALUE_BYTES_MAX: u64 = 1 << 20;
 /// The most that a document with many values may be.
 pub(crate) const DOCUMENT_BYTES_MAX: u64 = 256 << 20;
+/// Why a command without a source got no value.
+pub(crate) const EMPTY_PIPE: &str = "there is no terminal, and standard input is empty";
 
 /// One `-`, `@file`, `name=-`, `name=@file` or `name=?` of a command line.
 #[derive(Debug, PartialEq, Eq)]
@@ -249,7 +251,7 @@ pub(crate) fn value(arguments: &[String], as_json: bool, out: &Output) -> Result
 fn piped() -> Result<Zeroizing<Vec<u8>>, Failure> {
     Some(Source::Stdin.read("value")?).filter(|bytes| !bytes.is_empty()).ok_or_else(|| {
         let next = "pipe the value in, or give @FILE; to store an empty value, give -";
-        Failure::usage("no value was given", "there is no terminal, and standard input is empty", next)
+        Failure::usage("no value was given", EMPTY_PIPE, next)
     })
 }
 

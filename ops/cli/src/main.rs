@@ -29,6 +29,7 @@ mod numbers;
 mod output;
 mod platform;
 mod process;
+mod resolver;
 mod secret_file;
 mod secret_path;
 mod server;

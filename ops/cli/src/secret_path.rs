@@ -11,3 +11,22 @@ pub(crate) fn may_be_environment(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_lowercase())
         && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
 }
+
+/// Whether a path may contain this character.
+pub(crate) fn is_path_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "/-_.@:=,+~".contains(character)
+}
+
+/// A prefix names a folder: `app` means `app/`. Nodes know that, too; this is for those of earlier releases.
+pub(crate) fn folder(prefix: &str) -> String {
+    if prefix.is_empty() || prefix.ends_with('/') { prefix.to_owned() } else { format!("{prefix}/") }
+}
+
+/// A project's folder with its trailing slash, if it is valid. It has no colon, so that it cannot name an environment.
+pub(crate) fn project_folder(text: &str) -> Option<String> {
+    let path = folder(relative(text.trim()));
+    let is_valid = !path.is_empty()
+        && path.chars().all(|character| is_path_character(character) && character != ':')
+        && path.split_terminator('/').all(|segment| !["", ".", "..", "+"].contains(&segment));
+    is_valid.then_some(path)
+}

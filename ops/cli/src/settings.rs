@@ -1,12 +1,13 @@
 //! The settings of a command. Each comes from the first of: a flag, a variable, the project file, the profile.
 //!
-//! The project file can give only the environment and the secrets of `run`, never the server, the CA or the token.
+//! The project file can give only the environment and the folders, never the server, the CA or the token.
 
 mod bare;
 mod client;
 mod connection;
 mod credentials;
 mod environment;
+mod folders;
 mod globals;
 mod profile;
 mod project_file;
@@ -51,6 +52,7 @@ pub(crate) struct Session {
     environment: Option<String>,
     project_root: Option<PathBuf>,
     project_environment: Arc<OnceLock<String>>,
+    project_folder: Arc<OnceLock<Option<String>>>,
     /// The answer of `is_deployed_checkout`, which must not change while a command runs.
     is_deployed: Arc<OnceLock<bool>>,
     profile_environment: Option<String>,

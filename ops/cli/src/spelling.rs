@@ -13,7 +13,7 @@ mod tree;
 
 use std::ffi::OsString;
 
-use clap::{Arg, ArgMatches, Command, error::ErrorKind};
+use clap::{Arg, ArgMatches, Command};
 
 use self::tables::{FLAGS, GETTERS, RENAMED, SHORTCUTS};
 pub(crate) use self::tree::{manual_tree, standard_tree, with_standard_flags};
@@ -63,12 +63,7 @@ impl Named {
     }
 
     /// `matches` are the `arguments` as the standard tree has parsed them.
-    pub(crate) fn translate(
-        &self,
-        arguments: &[OsString],
-        matches: &ArgMatches,
-        mut declared: Command,
-    ) -> Result<Translation, clap::Error> {
+    pub(crate) fn translate(&self, arguments: &[OsString], matches: &ArgMatches, mut declared: Command) -> Translation {
         let own = std::iter::successors(Some(matches), |level| Some(level.subcommand()?.1)).last().unwrap_or(matches);
         let text = |id: &str| own.try_get_one::<String>(id).ok().flatten().cloned();
         let (mut path, mut entry) = (self.path.clone(), None);
@@ -79,12 +74,6 @@ impl Named {
             entry = Some(Entry { group: getter.group, noun: getter.noun, keys: getter.keys, name });
         }
         let path = declared_path(&path);
-        // Other tools take `set NAME=VALUE`. Here the value would become part of a path, which the audit log records.
-        if path.trim_start_matches("secret ").starts_with("put") && text("path").is_some_and(|path| path.contains('=')) {
-            let message = "the value cannot be an argument, because `ps` and the shell's history show it\n\n  \
-                           tip: `holdfast put NAME` asks for it, and `holdfast put NAME -` reads standard input\n";
-            return Err(clap::Error::raw(ErrorKind::InvalidValue, message));
-        }
         let mut translated = Vec::new();
         for (position, argument) in arguments.iter().enumerate() {
             if self.positions.first() == Some(&position) {
@@ -93,7 +82,7 @@ impl Named {
                 translated.push(argument.clone());
             }
         }
-        Ok(Translation { arguments: translated, tree: declared, entry })
+        Translation { arguments: translated, tree: declared, entry }
     }
 }
 

@@ -12,6 +12,7 @@ use crate::{
     exit::{Doing, Exit, Failure},
     input,
     output::{table, time},
+    resolver::Purpose,
     settings::Session,
 };
 
@@ -99,7 +100,7 @@ impl Put {
         let ca_pem = self.ca.as_deref().map(input::pem_of).transpose()?;
         let client = session.client().await?;
         let admin = match &self.admin {
-            Some(path) => within(&client, &environment, path).await?,
+            Some(path) => within(session, &client, &environment, path, Purpose::Lookup).await?,
             None => String::new(),
         };
         let connection = v1::Connection {

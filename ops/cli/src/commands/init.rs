@@ -5,33 +5,31 @@ use std::{fs::Permissions, io::Write, os::unix::fs::PermissionsExt, path::Path};
 use clap::Args;
 use serde_json::json;
 
-use super::{folder, may_be_environment};
 use crate::{
     exit::{Exit, Failure},
-    secret_path::relative,
+    resolver::check_text,
+    secret_path::{folder, may_be_environment, project_folder, relative},
     settings::{PROJECT_FILE, PROJECT_HEADER, Session},
 };
 
-const EXAMPLES: &str = r#"Examples:
-  holdfast init --prefix shop/
-  holdfast init -e staging --prefix shared/ --prefix shop/
+const EXAMPLES: &str = "Examples:
+  holdfast init shop
+  holdfast init shop -e staging --prefix shared/
 
-It writes .holdfast.toml in this folder. Commit that file:
-
-  environment = "development"       # for every command here and below
-  prefixes = ["shared/", "shop/"]   # the folders that `run` passes on
-
-The environment is development unless -e or HOLDFAST_ENV names another. `holdfast session start --help` has further settings.
-The file cannot name a server, a CA or a token: `holdfast login URL` saves those. For a new cluster, see `holdfast operator init`."#;
+Commit the new .holdfast.toml. The default environment is development.
+`holdfast session start --help` has further settings. For a new cluster, see `holdfast operator init`.";
 
 /// Not the profile's, which may be production: the file is for everyone who clones the repository.
 const ENVIRONMENT_DEFAULT: &str = "development";
+const VERSION_1: &str = " (version 1)";
 
 /// Writes the project file.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Init {
-    /// A folder whose secrets `run` passes on; a later one overrides an earlier one (default: the whole environment).
+    /// The project's folder: `put KEY` then writes FOLDER/KEY.
+    folder: Option<String>,
+    /// A folder for `run` only; later ones override earlier ones.
     #[arg(long, value_name = "FOLDER")]
     prefix: Vec<String>,
     /// Replace the file if it exists.
@@ -42,7 +40,14 @@ pub(crate) struct Init {
 impl Init {
     pub(crate) fn run(self, session: &Session) -> Result<(), Failure> {
         let what = format!("cannot write {PROJECT_FILE}");
-        let environment = session.given_environment().unwrap_or(ENVIRONMENT_DEFAULT);
+        self.folder.iter().chain(&self.prefix).try_for_each(|text| check_text(text))?;
+        let (environment, own) = match self.folder.as_deref().and_then(|text| text.split_once(':')) {
+            Some((environment, own)) => (environment, Some(own)),
+            None => (session.given_environment().unwrap_or(ENVIRONMENT_DEFAULT), self.folder.as_deref()),
+        };
+        let invalid =
+            || Failure::usage(what.as_str(), "the argument is not a folder of secrets", "name one, as in `holdfast init app`");
+        let own = own.map(|text| project_folder(text).ok_or_else(invalid)).transpose()?;
         if !may_be_environment(environment) {
             let why = "an environment's name has only lower-case letters, digits and dashes";
             return Err(Failure::usage(what, why, "`holdfast env list` shows the names"));
@@ -55,25 +60,60 @@ impl Init {
                 "name one such as app/, or omit --prefix for all secrets",
             ));
         }
-        // JSON's strings and lists are valid TOML.
-        let listed = if prefixes.is_empty() { String::new() } else { format!("prefixes = {}\n", json!(prefixes)) };
-        let after_header = format!(": see `holdfast init --help`.\nenvironment = \"{environment}\"\n{listed}");
-        let (text, text_of_0_4) =
-            (format!("{PROJECT_HEADER} (version 1){after_header}"), format!("{PROJECT_HEADER}{after_header}"));
+        let text = contents(environment, own.as_deref(), &prefixes);
         let path = std::path::absolute(PROJECT_FILE)?;
-        let is_same = path.is_file() && std::fs::read_to_string(&path).is_ok_and(|old| old == text || old == text_of_0_4);
-        if !self.overwrite && !is_same && path.symlink_metadata().is_ok() {
+        let old = if path.is_file() { std::fs::read_to_string(&path).unwrap_or_default() } else { String::new() };
+        // 0.4.0 wrote no version.
+        let is_old = |text: &str| old == text || old == text.replacen(VERSION_1, "", 1);
+        let passed_on: Vec<String> = prefixes.iter().chain(&own).cloned().collect();
+        // Nothing is lost if `init` wrote the old file, with no folders or with the same ones.
+        let is_upgrade =
+            own.is_some() && (is_old(&contents(environment, None, &[])) || is_old(&contents(environment, None, &passed_on)));
+        if !self.overwrite && !is_old(&text) && !is_upgrade && path.symlink_metadata().is_ok() {
             return Err(Failure::new(Exit::Conflict, what, "it exists already").next("edit it, or replace it with --overwrite"));
         }
-        if self.overwrite || !is_same {
+        if self.overwrite || !is_old(&text) {
             replace(&path, &text).map_err(|error| Failure::io(what, &error))?;
+        }
+        let mut document = json!({ "file": path.to_string_lossy(), "environment": environment, "prefixes": prefixes });
+        if let Some(own) = own {
+            document["folder"] = json!(own);
+            return session
+                .out
+                .done(&document, &format!("wrote {PROJECT_FILE}: commands here use the folder {own} in {environment}"));
         }
         let secrets = if prefixes.is_empty() { "all its secrets".to_owned() } else { prefixes.join(", ") };
         session.out.done(
-            &json!({ "file": path.to_string_lossy(), "environment": environment, "prefixes": prefixes }),
+            &document,
             &format!("wrote {PROJECT_FILE}: commands here use {environment}, and `holdfast run` passes on {secrets}"),
-        )
+        )?;
+        session.out.note(&advice(&path, environment, &prefixes));
+        Ok(())
     }
+}
+
+/// Without a folder, the file has no setting that 0.4.0 refuses. JSON's strings and lists are valid TOML.
+fn contents(environment: &str, own: Option<&str>, prefixes: &[String]) -> String {
+    let listed = if prefixes.is_empty() { String::new() } else { format!("prefixes = {}\n", json!(prefixes)) };
+    let (remark, settings) = own.map_or((VERSION_1, String::new()), |own| ("", format!("version = 2\nfolder = \"{own}\"\n")));
+    format!("{PROJECT_HEADER}{remark}: see `holdfast init --help`.\n{settings}environment = \"{environment}\"\n{listed}")
+}
+
+/// Suggests the last prefix as the project's folder, or else the name of the directory.
+fn advice(file: &Path, environment: &str, prefixes: &[String]) -> String {
+    let directory = file.parent().and_then(Path::file_name).and_then(|name| project_folder(name.to_str()?));
+    let (own, others) = match prefixes.split_last() {
+        Some((last, others)) => (last.as_str(), others),
+        None => (directory.as_deref().unwrap_or("FOLDER"), prefixes),
+    };
+    let mut words = vec![own.trim_end_matches('/')];
+    words.extend(others.iter().flat_map(|prefix| ["--prefix", prefix.as_str()]));
+    if own.contains(':') {
+        words.push("--overwrite");
+    } else if environment != ENVIRONMENT_DEFAULT {
+        words.extend(["-e", environment]);
+    }
+    format!("to make put, get, edit, import and export use one folder, run `holdfast init {}`", words.join(" "))
 }
 
 /// Atomically, and without following a symbolic link that came with the checkout.

@@ -5,9 +5,12 @@ use std::{collections::BTreeMap, fmt};
 use proto_client::{Client, v1};
 use tonic::Code;
 
-use super::{all_below, folder, located, may_be_environment, permissions::may};
+use super::{all_below, folder, permissions::may};
+pub(super) use crate::resolver::environments;
 use crate::{
     exit::{Doing, Exit, Failure},
+    resolver::{self, Purpose},
+    secret_path::may_be_environment,
     settings::Session,
 };
 
@@ -19,12 +22,26 @@ pub(super) struct Location {
 }
 
 impl Location {
-    /// Reads `ENVIRONMENT`, `ENVIRONMENT:PATH` or `PATH`.
+    /// Reads `ENVIRONMENT`, `ENVIRONMENT:PATH` or `PATH`. In a project, `ENVIRONMENT` means the project's folder there.
     pub(super) async fn parse(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
-        if let Some(whole) = Location::of_environment(client, text).await? {
-            return Ok(whole);
+        Location::resolve(session, client, text, Purpose::Lookup).await
+    }
+
+    /// What an editor opens, and may create.
+    pub(super) async fn for_editor(session: &Session, client: &Client, text: Option<&str>) -> Result<Location, Failure> {
+        match text {
+            Some(text) => Location::resolve(session, client, text, Purpose::Prompt).await,
+            None => resolver::default_folder(session, "").map(|(environment, path)| Location { environment, path }),
         }
-        let (environment, path) = located(session, client, text).await?;
+    }
+
+    /// As [`Location::parse`]. For [`Purpose::Folder`], `ENVIRONMENT` always means all of it.
+    pub(super) async fn resolve(session: &Session, client: &Client, text: &str, purpose: Purpose) -> Result<Location, Failure> {
+        if let Some(whole) = Location::of_environment(client, text).await? {
+            let own = if purpose == Purpose::Folder { None } else { session.project_folder()? };
+            return Ok(Location { path: own.unwrap_or_default(), ..whole });
+        }
+        let (environment, path) = resolver::resolve(session, client, text, purpose).await?;
         Ok(Location { environment, path })
     }
 
@@ -85,9 +102,4 @@ impl fmt::Display for Location {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}{}{}", self.environment, if self.path.is_empty() { "" } else { ":" }, self.path)
     }
-}
-
-pub(super) async fn environments(client: &Client) -> Result<Vec<v1::Environment>, Failure> {
-    let answer = client.environments().list(v1::ListEnvironmentsRequest {}).await;
-    Ok(answer.doing(|| "list the environments".to_owned())?.environments)
 }

@@ -14,6 +14,7 @@ use crate::{
     exit::{Cause, Doing, Failure},
     numbers,
     output::{people, table, time},
+    resolver::Purpose,
     settings::Session,
 };
 
@@ -99,7 +100,7 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (answer, doing) = match self {
-            Command::Plan(plan) => (plan.ask(&client).await?, "plan a promotion".to_owned()),
+            Command::Plan(plan) => (plan.ask(session, &client).await?, "plan a promotion".to_owned()),
             Command::List { open } => return list(session, &client, open).await,
             Command::Show { id } => (client.promotions().get(request(id)).await, format!("show the promotion {id}")),
             Command::Approve { id } => (client.promotions().approve(request(id)).await, format!("approve the promotion {id}")),
@@ -119,16 +120,17 @@ impl Command {
 
 impl Plan {
     /// The inner error is the cluster's.
-    async fn ask(self, client: &Client) -> Result<Result<v1::Promotion, ClientError>, Failure> {
+    async fn ask(self, session: &Session, client: &Client) -> Result<Result<v1::Promotion, ClientError>, Failure> {
         let (mut items, mut prefixes) = (Vec::new(), Vec::new());
         for text in &self.items {
             let (from, to) = text.split_once('=').map_or((text.as_str(), text.as_str()), |(from, to)| (from.trim(), to.trim()));
-            let from = within(client, &self.from, from).await?;
-            let to = if text.contains('=') { within(client, &self.to, to).await? } else { from.clone() };
+            let from = within(session, client, &self.from, from, Purpose::Lookup).await?;
+            let to =
+                if text.contains('=') { within(session, client, &self.to, to, Purpose::Target).await? } else { from.clone() };
             items.push(v1::PromotionItem { from, to });
         }
         for prefix in &self.prefix {
-            prefixes.push(folder(&within(client, &self.from, prefix).await?));
+            prefixes.push(folder(&within(session, client, &self.from, prefix, Purpose::Folder).await?));
         }
         let request = v1::PlanPromotionRequest { from: self.from, to: self.to, items, prefixes };
         Ok(client.promotions().plan(request).await)

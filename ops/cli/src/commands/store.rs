@@ -14,6 +14,7 @@ use crate::{
     exit::{Cause, Doing, Exit, Failure},
     input,
     output::{mask, table, time},
+    resolver::Purpose,
     settings::Session,
 };
 
@@ -181,7 +182,7 @@ impl Put {
             return Err(Failure::usage(what, why, "check for an unset variable, or omit the flag"));
         }
         let client = session.client().await?;
-        let credential = within(&client, &environment, &self.credential.unwrap_or_default()).await?;
+        let credential = within(session, &client, &environment, &self.credential.unwrap_or_default(), Purpose::Lookup).await?;
         let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
         let store = client.stores().put(request).await.doing(|| format!("write store {name}"));

@@ -18,9 +18,8 @@ use crate::{
   holdfast watch db
   holdfast watch --after-seq 1200 -o json")]
 pub(crate) struct Watch {
-    /// Watch only this folder (default: everything).
-    #[arg(default_value = "", hide_default_value = true)]
-    prefix: String,
+    /// Watch only this folder (default: the project or environment).
+    prefix: Option<String>,
     /// Start with the changes after this record, then show new ones.
     #[arg(long, value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
     after: u64,
@@ -30,11 +29,14 @@ impl Watch {
     /// Follows the changes, whichever nodes are restarted meanwhile.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = located(session, &client, &self.prefix).await?;
+        let (environment, path) = match &self.prefix {
+            Some(text) => located(session, &client, text).await?,
+            None => (session.environment()?, session.project_folder()?.unwrap_or_default()),
+        };
         let (prefix, mut after_index) = (folder(&path), self.after);
         let request = |after_index| v1::WatchRequest { environment: environment.clone(), prefix: prefix.clone(), after_index };
         let opened = client.secrets().watch(request(after_index)).await;
-        let mut events = opened.doing(|| format!("watch {}", self.prefix))?;
+        let mut events = opened.doing(|| format!("watch {path}"))?;
         loop {
             let show_next = |event: v1::WatchEvent| {
                 after_index = after_index.max(event.index);
@@ -45,7 +47,7 @@ impl Watch {
             session.out.note(&format!("continuing {from} on another node: {broke}"));
             let again = async |after: u64| client.secrets().watch(request(after)).await;
             let opened = resume(events.timeline(), &mut after_index, &session.out, again).await;
-            events = opened.doing(|| format!("continue watching {}", self.prefix))?;
+            events = opened.doing(|| format!("continue watching {path}"))?;
         }
     }
 }

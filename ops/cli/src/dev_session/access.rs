@@ -10,6 +10,7 @@ use crate::{
     delivery::{Reader, Selection, Snapshot, TokenSource, is_protected},
     exit::{Exit, Failure},
     output::time,
+    secret_path::may_be_environment,
     settings::{PROJECT_FILE, ProjectFile, Session, session_paths},
     templates::beside,
 };
@@ -114,6 +115,15 @@ impl Access {
             return Err(Failure::new(Exit::NotAuthenticated, "the development session has ended", why).next(next));
         }
         let selection = self.selection_of_project(root)?;
+        for prefix in selection.prefixes.iter().flatten() {
+            if let Some((named, _)) = prefix.split_once(':').filter(|(named, _)| may_be_environment(named))
+                && let Some(given) = self.settings.given_environment().filter(|given| *given != named)
+            {
+                self.settings
+                    .out
+                    .warn(&format!("{PROJECT_FILE} lists {prefix}, so those secrets come from {named}, not from {given}"));
+            }
+        }
         // Starting a session is consent to how the repository runs its programs, but never to where they send a token.
         let is_unsafe = |name: &&str| is_connection_setting(name) || (self.session.is_none() && is_protected(name));
         let refused: Vec<&str> =

@@ -21,7 +21,8 @@ impl Session {
             Some(_) => "the environment name in -e or the profile is empty",
             None => "every secret belongs to an environment",
         };
-        let next = "give -e NAME, set HOLDFAST_ENV, or run `holdfast init` in a repository; `holdfast env list` shows the names";
+        let next =
+            "give -e NAME, set HOLDFAST_ENV, or run `holdfast init FOLDER` in a repository; `holdfast env list` shows the names";
         Err(Failure::usage("no environment is named", why, next))
     }
 

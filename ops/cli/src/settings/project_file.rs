@@ -13,14 +13,16 @@ use crate::{
     documents::{toml, typed},
     exit::Failure,
     input,
-    secret_path::may_be_environment,
+    secret_path::{may_be_environment, project_folder},
 };
 
 pub(crate) const PROJECT_FILE: &str = ".holdfast.toml";
 /// How `init` begins a file. It means version 1, without a setting that earlier releases would refuse.
 pub(crate) const PROJECT_HEADER: &str = "# Holdfast's settings for this repository";
 /// A change of meaning needs a new version, which a file must then state in `version`.
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
+/// The first version with `folder`.
+const FOLDER_VERSION: u32 = 2;
 
 /// Read before the other settings, which a later version may change.
 #[derive(Deserialize)]
@@ -35,6 +37,8 @@ pub(crate) struct ProjectFile {
     #[serde(default)]
     pub(crate) version: u32,
     pub(crate) environment: String,
+    /// The default folder of commands. `run` passes it on after `prefixes`.
+    folder: Option<String>,
     pub(crate) ttl: Option<String>,
     pub(crate) cache_ttl: Option<String>,
     #[serde(default)]
@@ -73,7 +77,7 @@ impl ProjectFile {
         // Anyone can leave a file in /tmp. A checkout that is mounted into a container has another owner too, but only one.
         let owner = |path: &Path| path.symlink_metadata().ok().map(|found| found.uid());
         if ![Some(0), Some(rustix::process::geteuid().as_raw()), owner(Path::new("."))].contains(&owner(&path)) {
-            let next = "run `holdfast init` in your own folder, or give -e, and --no-project for `run`";
+            let next = "run `holdfast init` in your own folder, or give -e and a full path, and --no-project for `run`";
             return Err(ProjectFile::invalid(root, "it belongs to another user").next(next));
         }
         let text = input::text_of(&path)?;
@@ -88,17 +92,37 @@ impl ProjectFile {
         if !may_be_environment(&file.environment) {
             return Err(ProjectFile::invalid(root, "environment must be a name of lower-case letters, digits and dashes"));
         }
+        if let Some(text) = file.folder.take() {
+            if version < FOLDER_VERSION {
+                return Err(ProjectFile::invalid(root, format!("folder needs the line version = {FOLDER_VERSION}")));
+            }
+            let invalid = || ProjectFile::invalid(root, "folder must be a path such as app/, without an environment");
+            file.folder = Some(project_folder(&text).ok_or_else(invalid)?);
+        }
         Ok(file)
+    }
+
+    /// An invalid file is an error only if it may have a folder: with `-e`, commands do not depend on older files.
+    pub(super) fn read_folder(root: &Path) -> Result<Option<String>, Failure> {
+        let text = input::text_of(&root.join(PROJECT_FILE));
+        if text.is_ok_and(|text| version_of(&text) >= FOLDER_VERSION || has_line(&text, "folder")) {
+            return Ok(ProjectFile::read(root)?.folder);
+        }
+        Ok(None)
     }
 
     /// An empty list selects nothing; only a file without any list selects the whole environment.
     pub(crate) fn lists_nothing(&self) -> bool {
-        self.prefixes.is_none() && self.env_files.is_none() && self.template.is_empty()
+        self.folder.is_none() && self.prefixes.is_none() && self.env_files.is_none() && self.template.is_empty()
     }
 
     /// The folders that `run` passes on. `None` is the whole environment.
     pub(crate) fn folders(&self) -> Vec<Option<String>> {
-        if self.lists_nothing() { vec![None] } else { self.prefixes.iter().flatten().cloned().map(Some).collect() }
+        if self.lists_nothing() {
+            vec![None]
+        } else {
+            self.prefixes.iter().flatten().chain(&self.folder).cloned().map(Some).collect()
+        }
     }
 
     /// Also true of a file that cannot be used, which 0.3.0 never opened outside a session.
@@ -112,11 +136,14 @@ impl ProjectFile {
     }
 }
 
+fn has_line(text: &str, start: &str) -> bool {
+    text.lines().any(|line| line.trim_start().starts_with(start))
+}
+
 fn version_of(text: &str) -> u32 {
-    let has_line = |start| text.lines().any(|line| line.trim_start().starts_with(start));
     match toml::read(text).and_then(typed::of::<Versioned>) {
-        Ok(Versioned { version }) => version.unwrap_or(has_line(PROJECT_HEADER).into()),
+        Ok(Versioned { version }) => version.unwrap_or(has_line(text, PROJECT_HEADER).into()),
         // A broken file with a version must fail, and not be ignored as an old one.
-        Err(_) => (has_line(PROJECT_HEADER) || has_line("version")).into(),
+        Err(_) => (has_line(text, PROJECT_HEADER) || has_line(text, "version")).into(),
     }
 }

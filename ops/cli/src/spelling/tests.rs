@@ -167,7 +167,7 @@ fn a_standard_or_guessed_command_line_becomes_the_declared_one() {
         ("pki role show web server", "pki role list web server"),
     ] {
         let matches = standard.try_get_matches_from_mut(arguments(typed)).unwrap();
-        let line = Named::find(&standard, &arguments(typed)).translate(&arguments(typed), &matches, cli::command()).unwrap();
+        let line = Named::find(&standard, &arguments(typed)).translate(&arguments(typed), &matches, cli::command());
         assert_eq!(line.arguments, arguments(expected));
         assert!(cli::parse(arguments(typed)).is_ok(), "{typed}");
     }
@@ -180,12 +180,4 @@ fn a_released_command_keeps_its_meaning_for_an_object_that_is_named_like_a_verb(
     }
     let said = cli::parse(arguments("rotate schedule db/a --evry daily")).err().unwrap().to_string();
     assert!(said.contains("--every"), "{said}");
-}
-
-#[test]
-fn a_value_behind_an_equal_sign_is_neither_sent_nor_repeated() {
-    for verb in ["set", "secret set", "write", "add"] {
-        let said = cli::parse(arguments(&format!("{verb} KEY=hunter2"))).err().unwrap().to_string();
-        assert!(said.contains("holdfast put NAME -") && !said.contains("hunter2"), "{said}");
-    }
 }

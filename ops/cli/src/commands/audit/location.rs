@@ -5,22 +5,26 @@ use proto_client::v1;
 use super::search;
 use crate::{
     advice::environments,
-    exit::{Doing, Failure},
-    secret_path::{may_be_environment, relative},
+    exit::Failure,
+    resolver::{self, Purpose},
+    secret_path::may_be_environment,
     settings::Session,
 };
 
 /// The environment and the path. An environment that was deleted before `from_ms` is not searched for: the archive has no index.
 pub(super) async fn resolve(session: &Session, text: &str, from_ms: u64) -> Result<(String, String), Failure> {
+    resolver::check_text(text)?;
     if let Some((name, path)) = text.split_once(':').filter(|(name, _)| may_be_environment(name)) {
-        let listed = session.client().await?.environments().list(v1::ListEnvironmentsRequest {}).await;
-        let known = listed.doing(|| format!("access {text}"))?.environments;
+        let known = resolver::environments(&session.client().await?).await?;
         if known.iter().any(|environment| environment.name == name) || was_deleted(session, name, from_ms).await {
-            return Ok((name.to_owned(), relative(path).to_owned()));
+            return Ok((name.to_owned(), resolver::full_path(session, path, Purpose::Lookup)?));
         }
-        environments::warn_of_prefix(name, path, &known);
+        // Not refused: the audit log also covers paths that no longer exist.
+        if resolver::near_miss(name, &known).is_some() {
+            environments::warn_if_missing(session, name).await;
+        }
     }
-    Ok((session.environment()?, relative(text).to_owned()))
+    Ok((session.environment()?, resolver::full_path(session, text, Purpose::Lookup)?))
 }
 
 async fn was_deleted(session: &Session, name: &str, from_ms: u64) -> bool {

@@ -12,6 +12,7 @@ use crate::{
     commands::location::Location,
     exit::{Doing, Exit, Failure},
     output::table,
+    resolver::Purpose,
     settings::Session,
 };
 
@@ -103,7 +104,7 @@ impl Command {
 
 /// A mistyped environment must not become the name of a folder: the intended one would stay unprotected.
 async fn folder_named(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
-    let location = Location::parse(session, client, text).await?;
+    let location = Location::resolve(session, client, text, Purpose::Folder).await?;
     if location.path == text && text.split('/').next().is_some_and(|first| first.contains(':')) {
         let why = format!("{text} does not start with the name of an environment");
         return Err(Failure::new(Exit::NotFound, "cannot find the folder", why).next("`holdfast env list` shows them"));

@@ -20,6 +20,7 @@ use crate::{
     exit::{Doing, Failure},
     input,
     output::time,
+    resolver::{self, Purpose},
     settings::Session,
     spelling::standard_flag,
 };
@@ -223,13 +224,21 @@ impl Update {
             (!other.is_empty()).then(|| update(other, "unset", Vec::new())).into_iter().chain([set(field, value)]).collect()
         };
         Ok(match form {
+            Form::List if field.ends_with("_folders") => {
+                let full =
+                    |text: &String| resolver::check_text(text).and_then(|()| resolver::full_path(session, text, Purpose::Folder));
+                vec![update(field, action, values.iter().map(full).collect::<Result<_, _>>()?)]
+            }
             Form::Text | Form::Switch | Form::List => vec![update(field, action, values)],
             Form::Instead(other) => instead(other, &first),
             Form::File(other) => instead(other, &input::text(&first)?),
             Form::Pem => vec![set(field, &input::pem_of(&at_home(Path::new(&first)))?)],
             Form::Credential => vec![set(field, &input::secret_line("-")?)],
             Form::Receiver => vec![set("kind", id), set(field, &first)],
-            Form::Path => vec![set(field, &within(client, &session.environment()?, &first).await?)],
+            Form::Path => {
+                let purpose = if field == "prefix" { Purpose::Folder } else { Purpose::Lookup };
+                vec![set(field, &within(session, client, &session.environment()?, &first, purpose).await?)]
+            }
             Form::Duration => vec![set(field, &time::parse_bound_ms(&first).map_err(|why| self.refusal(why))?.to_string())],
             Form::Names => vec![update(field, action, values.iter().map(|name| json!({ "name": name }).to_string()).collect())],
             Form::SshUsers => vec![set("default_user", if first == "*" { "" } else { &first }), update(field, action, values)],

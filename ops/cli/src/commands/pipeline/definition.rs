@@ -9,6 +9,7 @@ use crate::{
     exit::{Doing, Failure},
     input,
     output::{table, time},
+    resolver::Purpose,
     settings::Session,
 };
 
@@ -75,7 +76,7 @@ impl Put {
         let (name, environment, client) = (self.name, session.environment()?, session.client().await?);
         let (mut read_folders, mut write_folders) = (self.prefix, self.may_write);
         for folder in read_folders.iter_mut().chain(&mut write_folders) {
-            *folder = within(&client, &environment, folder).await?;
+            *folder = within(session, &client, &environment, folder, Purpose::Folder).await?;
         }
         let request = v1::PutPipelineRequest {
             name: name.clone(),

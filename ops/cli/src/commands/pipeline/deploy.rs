@@ -18,6 +18,7 @@ use crate::{
     input,
     masking::values_of,
     process::Signals,
+    resolver::Purpose,
     settings::Session,
     value::Plain,
 };
@@ -79,7 +80,7 @@ impl Deploy {
         (signals, outcome): (&mut Signals, &mut &'static str),
     ) -> Result<(), Failure> {
         for item in &mut items {
-            item.path = within(&run.client, &run.record.environment, &item.path).await?;
+            item.path = within(&run.settings, &run.client, &run.record.environment, &item.path, Purpose::Write).await?;
             if !run.record.read_folders.iter().any(|folder| item.path.starts_with(folder)) {
                 run.settings
                     .out

@@ -12,6 +12,7 @@ use crate::{
     advice::environments,
     exit::{Doing, Exit, Failure},
     output::{people, table, time},
+    resolver::check_text,
     settings::Session,
 };
 
@@ -102,6 +103,9 @@ impl Question {
             _ => (self.environment, self.path),
         };
         let environment = if environment == "-" { String::new() } else { environment };
+        if !environment.is_empty() {
+            check_text(&path)?;
+        }
         let what = format!("ask about {} on {path}", self.capability);
         let client = session.client().await?;
         let accessor = match &self.accessor {

@@ -11,9 +11,10 @@ use super::{
     revocation::{self, Outcome},
 };
 use crate::{
-    commands::{confirm, located, pipeline::secrets_read, route, secrets},
+    commands::{confirm, pipeline::secrets_read, route, secrets},
     exit::{Doing, Exit, Failure},
     output::{table, time},
+    resolver::{Purpose, resolve},
     settings::Session,
 };
 
@@ -95,8 +96,9 @@ impl Now {
     async fn request(self, session: &Session, client: &Client) -> Result<v1::RotateNowRequest, Failure> {
         let mut environment = None;
         let mut places = Vec::new();
-        for named in self.paths.iter().chain(&self.folder) {
-            let (place, path) = located(session, client, named).await?;
+        for (at, named) in self.paths.iter().chain(&self.folder).enumerate() {
+            let purpose = if at < self.paths.len() { Purpose::Lookup } else { Purpose::Folder };
+            let (place, path) = resolve(session, client, named, purpose).await?;
             if path.is_empty() {
                 let why = "an empty path would select the whole environment, and may come from an unset variable";
                 return Err(Failure::usage("an empty path was given", why, "name the folders: `holdfast ls` shows them"));

@@ -10,9 +10,10 @@ use super::{
     when::{self, When},
 };
 use crate::{
-    commands::{located, offboard, route, within},
+    commands::{offboard, route, within},
     exit::{Doing, Failure},
     output::{table, time},
+    resolver::{Purpose, resolve},
     settings::Session,
 };
 
@@ -65,7 +66,7 @@ impl About {
             let (environment, kind) = (session.environment()?, self.kind.unwrap_or_default());
             return Ok(v1::DeleteScheduleRequest { environment, r#type: kind, ..Default::default() });
         };
-        let (environment, place) = located(session, client, &target).await?;
+        let (environment, place) = resolve(session, client, &target, Purpose::Target).await?;
         let (path, folder) = if place.ends_with('/') { (String::new(), place) } else { (place, String::new()) };
         Ok(v1::DeleteScheduleRequest { environment, path, folder, r#type: String::new() })
     }
@@ -125,7 +126,7 @@ impl Put {
         let client = session.client().await?;
         let about = self.about.named(session, &client).await?;
         let ca = match &self.drawn.ca {
-            Some(path) => within(&client, &about.environment, path).await?,
+            Some(path) => within(session, &client, &about.environment, path, Purpose::Lookup).await?,
             None => String::new(),
         };
         let given = v1::Schedule {

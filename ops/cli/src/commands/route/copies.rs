@@ -39,7 +39,10 @@ pub(crate) struct List {
 impl List {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, prefix) = folder_of(session, &client, self.prefix.as_deref()).await?;
+        let (environment, prefix) = match self.prefix.as_deref() {
+            None => (session.environment()?, String::new()),
+            prefix => folder_of(session, &client, prefix).await?,
+        };
         let copies = all(&client, &environment, &prefix, &self.state.unwrap_or_default()).await?;
         session.out.show(&json!({ "copies": copies.iter().map(document).collect::<Vec<_>>() }), |out| rows(out, &copies))
     }

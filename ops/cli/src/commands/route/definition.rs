@@ -6,9 +6,10 @@ use serde_json::{Value, json};
 
 use super::{status, wait::Wait};
 use crate::{
-    commands::{confirm, located, offboard, secrets},
+    commands::{confirm, offboard, secrets},
     exit::{Doing, Exit, Failure},
     output::{table, time},
+    resolver::{Purpose, resolve},
     settings::Session,
 };
 
@@ -76,7 +77,8 @@ pub(crate) struct Put {
 impl Put {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let (name, client) = (self.name, session.client().await?);
-        let (environment, prefix) = located(session, &client, self.prefix.as_deref().unwrap_or_default()).await?;
+        let (environment, prefix) =
+            resolve(session, &client, self.prefix.as_deref().unwrap_or_default(), Purpose::Folder).await?;
         let request = v1::PutRouteRequest {
             environment,
             name: name.clone(),

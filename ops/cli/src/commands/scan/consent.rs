@@ -7,6 +7,7 @@ use serde_json::json;
 use crate::{
     exit::{Doing, Failure},
     output::table,
+    resolver::{Purpose, resolve},
     settings::Session,
 };
 
@@ -32,14 +33,17 @@ pub(super) struct Consent {
 
 impl Consent {
     pub(super) async fn run(&self, session: &Session) -> Result<(), Failure> {
-        let (environment, client) = (session.environment()?, session.client().await?);
+        let client = session.client().await?;
         let Some(scope) = &self.scope else {
+            let environment = session.environment()?;
             let request = v1::ListScanConsentsRequest { environment: environment.clone(), ..Default::default() };
             let listed =
                 client.scan().list_consents(request).await.doing(|| format!("list the scan consents of {environment}"))?;
             let rows = listed.scopes.iter().map(|scope| [scope.clone()]);
             return session.out.show(&json!({ "scopes": listed.scopes }), |out| table::rows(out, &["SCOPE"], rows));
         };
+        let purpose = if scope.ends_with('*') { Purpose::Folder } else { Purpose::Lookup };
+        let (environment, scope) = resolve(session, &client, scope, purpose).await?;
         let request =
             v1::SetScanConsentRequest { environment: environment.clone(), scope: scope.clone(), withdraw: self.withdraw };
         let done = client.scan().set_consent(request).await.doing(|| format!("change the scan consent for {scope}"))?;

@@ -13,6 +13,7 @@ use proto_client::{Client, v1};
 
 use crate::{
     exit::{Doing, Exit, Failure},
+    resolver::{Purpose, resolve},
     settings::Session,
 };
 use detector::{IndexDetector, RULE};
@@ -32,7 +33,8 @@ pub(super) struct OwnValues {
 
 impl OwnValues {
     pub(super) async fn export(session: &Session, prefix: String) -> Result<OwnValues, Failure> {
-        let (environment, client) = (session.environment()?, session.client().await?);
+        let client = session.client().await?;
+        let (environment, prefix) = resolve(session, &client, &prefix, Purpose::Folder).await?;
         let (mut index, mut entries) = (v1::ScanIndex::default(), Vec::new());
         loop {
             let cursor = index.next_cursor.clone();

@@ -24,9 +24,8 @@ use crate::{
   holdfast ls production:db
   holdfast ls -r --deleted -o json")]
 pub(crate) struct List {
-    /// A folder such as db, or one secret (default: everything).
-    #[arg(default_value = "", hide_default_value = true)]
-    prefix: String,
+    /// A folder such as db, or one secret (default: the project or environment).
+    prefix: Option<String>,
     /// List all levels, instead of one level with its folders.
     #[arg(short, long, short_alias = 'R')]
     recursive: bool,
@@ -41,7 +40,10 @@ pub(crate) struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, named) = located(session, &client, &self.prefix).await?;
+        let (environment, named) = match &self.prefix {
+            Some(text) => located(session, &client, text).await?,
+            None => (session.environment()?, session.project_folder()?.unwrap_or_default()),
+        };
         let named = if named == "/" { String::new() } else { named };
         let mut request = v1::ListRequest {
             environment,

@@ -3,16 +3,21 @@
 use clap::{Args, FromArgMatches, Subcommand};
 use proto_client::v1;
 
-use super::{Expect, metadata::Changes, wrote};
+use super::{
+    Expect,
+    metadata::Changes,
+    put::{purpose_of_write, read_value},
+    wrote,
+};
 use crate::{
     commands::{
         audit,
         change::{Proposal, put_item},
-        located, rotate,
+        rotate,
     },
     exit::{Cause, Doing, Exit, Failure},
-    input,
     output::time,
+    resolver::{self, Purpose},
     settings::Session,
     value::Plain,
 };
@@ -39,10 +44,12 @@ pub(crate) struct Create {
 
 impl Create {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let (environment, path) = resolver::resolve(session, &client, &self.path, purpose_of_write(self.value.is_some())).await?;
         let plain = match self.value {
             Some(text) if text.is_empty() => {
                 let next = "check the variable that it comes from; `holdfast put PATH -` stores an empty value";
-                return Err(Failure::usage(format!("cannot create {}", self.path), "--value is empty", next));
+                return Err(Failure::usage("cannot create the secret", "--value is empty", next));
             }
             Some(text) if text != "-" => {
                 session.out.warn(
@@ -50,10 +57,8 @@ impl Create {
                 );
                 Plain::bytes(text)
             }
-            source => input::value(source.as_slice(), false, &session.out)?,
+            source => read_value(session, &path, source.as_slice(), false)?,
         };
-        let client = session.client().await?;
-        let (environment, path) = located(session, &client, &self.path).await?;
         let expect = Expect { if_absent: true, if_version: None }.message();
         if self.proposal.propose {
             let item = put_item(&path, expect, &plain, self.metadata.message());
@@ -67,8 +72,10 @@ impl Create {
             metadata: self.metadata.message(),
         };
         let answer = client.secrets().put(request).await.doing(|| format!("create {path}")).map_err(|failure| {
-            failure.next_for(&Cause::SecretVersion, format!("`holdfast put {path}` adds a version to a secret that exists"))
+            failure
+                .next_for(&Cause::SecretVersion, format!("`holdfast put {}` adds a version to a secret that exists", self.path))
         })?;
+        resolver::note_if_outside_project(session, &path);
         wrote(session, &path, &environment, &answer)
     }
 }
@@ -128,7 +135,12 @@ pub(crate) struct Audit {
 impl Audit {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let limit = self.limit.map(|limit| limit.to_string());
-        let options = [("subject", self.path), ("since", self.since), ("until", self.until), ("limit", limit)];
+        self.path.as_deref().map_or(Ok(()), resolver::check_text)?;
+        // `audit query` resolves a subject with an environment.
+        let full =
+            |text: String| if text.contains(':') { Ok(text) } else { resolver::full_path(session, &text, Purpose::Lookup) };
+        let subject = self.path.map(full).transpose()?;
+        let options = [("subject", subject), ("since", self.since), ("until", self.until), ("limit", limit)];
         let words = options.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?)));
         parse::<audit::Command>(["query".to_owned()].into_iter().chain(words).collect())?.run(session).await
     }

@@ -1,16 +1,16 @@
 //! `holdfast secret put`.
 
+use std::io::{self, IsTerminal};
+
 use clap::Args;
 use proto_client::{Client, v1};
 
 use super::{Expect, metadata::Changes, wrote};
 use crate::{
-    commands::{
-        change::{Proposal, item, put_item},
-        located,
-    },
+    commands::change::{Proposal, item, put_item},
     exit::{Doing, Failure},
     input::{self, Generate},
+    resolver::{self, Purpose},
     settings::Session,
     value::Plain,
 };
@@ -64,7 +64,9 @@ pub(crate) struct Put {
 impl Put {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = located(session, &client, &self.path).await?;
+        let has_source = !self.sources.is_empty() || self.generate.is_some() || !self.remove.is_empty();
+        let purpose = if self.patch && !has_source { Purpose::Prompt } else { purpose_of_write(has_source) };
+        let (environment, path) = resolver::resolve(session, &client, &self.path, purpose).await?;
         let place = (environment.clone(), path.clone());
         if self.proposal.propose {
             let item = if self.patch {
@@ -89,13 +91,16 @@ impl Put {
                 session.out.note(AUTOMATIC_ROTATION);
             }
         }
+        if answer.version == 1 || !path.contains('/') {
+            resolver::note_if_outside_project(session, &path);
+        }
         wrote(session, &path, &environment, &answer)
     }
 
     fn value(&self, session: &Session) -> Result<Plain, Failure> {
         match self.generate {
             Some(generate) => Ok(generate.value()),
-            None => input::value(&self.sources, self.json, &session.out),
+            None => read_value(session, &self.path, &self.sources, self.json),
         }
     }
 
@@ -147,4 +152,16 @@ impl Put {
         };
         Ok(set)
     }
+}
+
+/// Without a source, a terminal prompts for the value, and a pipe supplies it.
+pub(super) fn purpose_of_write(has_source: bool) -> Purpose {
+    if has_source || !io::stdin().is_terminal() { Purpose::Write } else { Purpose::Prompt }
+}
+
+/// If a pipe has no value for `NAME=value`, the argument was meant as one.
+pub(super) fn read_value(session: &Session, path: &str, sources: &[String], as_json: bool) -> Result<Plain, Failure> {
+    input::value(sources, as_json, &session.out).map_err(|failure| {
+        if path.contains('=') && failure.why() == input::EMPTY_PIPE { resolver::value_as_path() } else { failure }
+    })
 }

@@ -17,6 +17,7 @@ use crate::{
     },
     exit::{Doing, Exit, Failure},
     output::{self, mask::harmless, table},
+    resolver::as_argument,
     settings::Session,
 };
 
@@ -125,7 +126,8 @@ pub(super) async fn delete(
     let paths: Vec<_> = targets.iter().map(|target| target.path.as_str()).collect();
     let document = json!({ "environment": environment, "deleted": paths, "index": index });
     let back = if paths.len() <= SHOWN_MAX {
-        format!("`holdfast secret undelete -e {environment} {}` restores them", paths.join(" "))
+        let named = Vec::from_iter(paths.iter().map(|path| as_argument(session, path))).join(" ");
+        format!("`holdfast secret undelete -e {environment} {named}` restores them")
     } else {
         let prefix = format!("{environment}:");
         let named = Vec::from_iter(chosen.paths.iter().map(|path| path.strip_prefix(&prefix).unwrap_or(path))).join(" ");

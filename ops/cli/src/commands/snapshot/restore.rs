@@ -8,9 +8,10 @@ use proto_client::{v1, v1::restore_in_place_event::Event};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::{confirm, folder, located},
+    commands::{confirm, folder},
     exit::{Doing, Failure},
     output::{table, time},
+    resolver::{Purpose, resolve},
     settings::Session,
 };
 
@@ -57,7 +58,8 @@ impl Restore {
         // Only one of the two can be given.
         let (is_prefix, names_folder) = (self.path.is_none(), self.prefix.is_some());
         let named = self.path.or(self.prefix).unwrap_or_default();
-        let (environment, path) = located(session, &session.client().await?, &named).await?;
+        let purpose = if is_prefix { Purpose::Folder } else { Purpose::Target };
+        let (environment, path) = resolve(session, &session.client().await?, &named, purpose).await?;
         if names_folder && path.is_empty() {
             let why = "an empty path would select the whole environment, and may come from an unset variable";
             return Err(Failure::usage("--prefix is empty", why, "omit it to restore the whole environment"));

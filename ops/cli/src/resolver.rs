@@ -1,0 +1,164 @@
+//! Resolves the paths on a command line, for every command.
+//!
+//! `production:db/password` names its environment. In a project with a folder, a name without a slash is in that folder, and so is a path
+//! that starts with `./`. Any other path is a full path. The result never depends on which secrets exist: that decides only whether a
+//! likely mistake is refused. An ordinary path costs no call.
+
+mod existence;
+mod mistakes;
+
+use proto_client::{Client, v1};
+use tokio::sync::OnceCell;
+
+pub(crate) use self::mistakes::{check_text, near_miss, value_as_path};
+use crate::{
+    exit::{Doing, Failure},
+    secret_path::{folder, may_be_environment, relative},
+    settings::{PROJECT_FILE, Session},
+};
+
+/// What a command does with a path.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// Uses what exists there.
+    Lookup,
+    /// Copies or moves something there.
+    Target,
+    /// Writes a value that was given separately, so a `=` is part of the path.
+    Write,
+    /// Asks for a value, and writes it.
+    Prompt,
+    /// Selects a folder, as `--prefix` does: `app` means `app/`, which is a full path.
+    Folder,
+}
+
+/// The environment and the full path.
+pub(crate) async fn resolve(
+    session: &Session,
+    client: &Client,
+    text: &str,
+    purpose: Purpose,
+) -> Result<(String, String), Failure> {
+    check_text(text)?;
+    let named = split(client, text).await?;
+    let (environment, typed) = match named {
+        Some((name, typed)) => (name.to_owned(), typed),
+        None => (session.environment()?, text),
+    };
+    let path = full_path(session, typed, purpose)?;
+    // A leading slash insists on the path, except that users of Parameter Store also type `put /app/KEY=value`.
+    if purpose == Purpose::Prompt || !typed.starts_with('/') {
+        mistakes::check_assignment(client, &environment, &path, purpose).await?;
+    }
+    if named.is_none() {
+        mistakes::check_environment(client, text, &environment, &path, purpose).await?;
+    }
+    Ok((environment, path))
+}
+
+/// Resolves the path of something that exists.
+pub(crate) async fn located(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
+    resolve(session, client, text, Purpose::Lookup).await
+}
+
+/// Resolves the target of a copy or move, which is in `environment` unless it names another.
+pub(crate) async fn target(
+    session: &Session,
+    client: &Client,
+    environment: &str,
+    text: &str,
+) -> Result<(String, String), Failure> {
+    resolve(&session.clone().with_environment(environment), client, text, Purpose::Target).await
+}
+
+/// Resolves a path that must be in `environment`.
+pub(crate) async fn within(
+    session: &Session,
+    client: &Client,
+    environment: &str,
+    text: &str,
+    purpose: Purpose,
+) -> Result<String, Failure> {
+    let (named, path) = resolve(&session.clone().with_environment(environment), client, text, purpose).await?;
+    if named != environment {
+        let why = format!("it names the environment {named}");
+        return Err(Failure::usage(format!("{text} is not in {environment}"), why, "name a path without its environment"));
+    }
+    Ok(path)
+}
+
+/// Resolves `--prefix`. Without one: the project's folder, or else the whole environment.
+pub(crate) async fn folder_of(session: &Session, client: &Client, prefix: Option<&str>) -> Result<(String, String), Failure> {
+    let Some(prefix) = prefix else { return default_folder(session, "--prefix ") };
+    let (environment, path) = resolve(session, client, prefix, Purpose::Folder).await?;
+    // Most often that is an unset variable: `--prefix "$APP"`, or `--prefix "production:$APP"`.
+    if path.is_empty() {
+        session.out.warn(&format!("--prefix is empty, so this applies to the whole environment {environment}"));
+    }
+    Ok((environment, folder(&path)))
+}
+
+/// The environment and the folder of a command without a path. `flag` is what precedes a folder on its command line.
+pub(crate) fn default_folder(session: &Session, flag: &str) -> Result<(String, String), Failure> {
+    let (environment, own) = (session.environment()?, session.project_folder()?);
+    if own.is_none()
+        && let Some(last) = session.project_prefixes().last()
+    {
+        session.out.note(&format!(
+            "using all of {environment}, because the prefixes of {PROJECT_FILE} apply only to `run`; add {flag}{last} for that folder"
+        ));
+    }
+    Ok((environment, own.unwrap_or_default()))
+}
+
+/// Points out that a new secret is where `run` does not look.
+pub(crate) fn note_if_outside_project(session: &Session, path: &str) {
+    let prefixes = session.project_prefixes();
+    let contains = |prefix: &String| {
+        path.starts_with(prefix.as_str()) || prefix.split_once(':').is_some_and(|(_, rest)| path.starts_with(rest))
+    };
+    if let Some(last) = prefixes.last().filter(|_| !prefixes.iter().any(contains)) {
+        session.out.note(&format!("{path} is outside the folders of {PROJECT_FILE}; for this project, write {last}{path}"));
+    }
+}
+
+/// Applies the project's folder to a path without an environment. An empty path stays empty, for its command to refuse.
+pub(crate) fn full_path(session: &Session, typed: &str, purpose: Purpose) -> Result<String, Failure> {
+    let below = match typed.strip_prefix("./") {
+        Some(below) => below,
+        None if typed == "." => "",
+        None if typed.is_empty() || typed.contains('/') || purpose == Purpose::Folder => return Ok(relative(typed).to_owned()),
+        None => typed,
+    };
+    Ok(match session.project_folder()? {
+        // `ls shop` means the project itself.
+        Some(own) if own != folder(typed) => format!("{own}{below}"),
+        _ => typed.to_owned(),
+    })
+}
+
+/// How to type a full path here, for the commands that messages suggest.
+pub(crate) fn as_argument(session: &Session, path: &str) -> String {
+    let is_same = full_path(session, path, Purpose::Lookup).is_ok_and(|full| full == path);
+    if is_same { path.to_owned() } else { format!("/{path}") }
+}
+
+/// Splits off the environment, if the text names one. The rest is not resolved.
+pub(crate) async fn with_environment(client: &Client, text: &str) -> Result<Option<(String, String)>, Failure> {
+    Ok(split(client, text).await?.map(|(name, rest)| (name.to_owned(), relative(rest).to_owned())))
+}
+
+/// The cluster's environments, as they were when this process first asked.
+pub(crate) async fn environments(client: &Client) -> Result<Vec<v1::Environment>, Failure> {
+    static LISTED: OnceCell<Vec<v1::Environment>> = OnceCell::const_new();
+    let list = || async move {
+        let answer = client.environments().list(v1::ListEnvironmentsRequest {}).await;
+        answer.map(|answer| answer.environments).doing(|| "list the environments".to_owned())
+    };
+    LISTED.get_or_try_init(list).await.cloned()
+}
+
+async fn split<'a>(client: &Client, text: &'a str) -> Result<Option<(&'a str, &'a str)>, Failure> {
+    let Some((name, rest)) = text.split_once(':').filter(|(name, _)| may_be_environment(name)) else { return Ok(None) };
+    Ok(environments(client).await?.iter().any(|known| known.name == name).then_some((name, rest)))
+}

@@ -1,0 +1,57 @@
+//! Whether a suspicious path is already in use. No value is read.
+
+use proto_client::{Client, v1};
+use tonic::Code;
+
+use crate::{
+    exit::{Doing, Failure},
+    numbers::with_version,
+    value::Plain,
+};
+
+/// Looks for a secret or folder in the listing of its parent. A last segment with `=` is not sent. `None` if the caller may not list it.
+pub(super) async fn is_listed(client: &Client, environment: &str, path: &str) -> Result<Option<bool>, Failure> {
+    let path = path.trim_end_matches('/');
+    let parent = path.rfind('/').map_or("", |end| &path[..=end]);
+    // A listing omits what the caller may not see, and a denied one may raise an alert.
+    let question = v1::TestPolicyRequest {
+        capability: "list".to_owned(),
+        environment: environment.to_owned(),
+        path: if path.contains('=') { format!("{parent}=") } else { path.to_owned() },
+        ..Default::default()
+    };
+    let answer = client.policies().test(question).await;
+    if !answer.is_ok_and(|answer| answer.judgements.iter().any(|judgement| judgement.allowed)) {
+        return Ok(None);
+    }
+    let names = [path, with_version(path).map_or(path, |(path, _)| path)];
+    let mut request = v1::ListRequest {
+        environment: environment.to_owned(),
+        prefix: parent.to_owned(),
+        include_deleted: true,
+        ..Default::default()
+    };
+    loop {
+        let page = match client.secrets().list(request.clone()).await {
+            Err(error) if error.code == Code::PermissionDenied => return Ok(None),
+            page => page.doing(|| format!("list the secrets of {environment}"))?,
+        };
+        let is_found = page.entries.iter().any(|entry| names.contains(&entry.path.trim_end_matches('/')));
+        if is_found || page.next_cursor.is_empty() {
+            return Ok(Some(is_found));
+        }
+        request.cursor = page.next_cursor;
+    }
+}
+
+/// For a caller who may write but not list. A write that expects an impossible version always fails, and its error names the current one.
+pub(super) async fn has_version(client: &Client, environment: &str, path: &str) -> bool {
+    let request = v1::PutRequest {
+        environment: environment.to_owned(),
+        path: path.to_owned(),
+        value: Some(v1::Value::from(&Plain::bytes(String::new()))),
+        expect: Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(u64::MAX)) }),
+        metadata: None,
+    };
+    client.secrets().put(request).await.is_err_and(|error| error.message.contains(" is at v"))
+}

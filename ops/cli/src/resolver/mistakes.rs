@@ -1,0 +1,101 @@
+//! Refuses a value in place of a path, and a mistyped environment. Paths may contain `=` and `:`, so one that exists is accepted.
+
+use proto_client::{Client, v1};
+
+use super::{Purpose, environments, existence};
+use crate::{
+    exit::{Exit, Failure},
+    secret_path::{is_path_character, may_be_environment},
+};
+
+const HOW_TO_PUT: &str = "`holdfast put NAME` asks for the value, and `holdfast put NAME -` reads standard input";
+
+/// The refusal quotes no part of the argument.
+pub(crate) fn value_as_path() -> Failure {
+    let why = "the audit log would keep it, so it was not sent; your shell's history may contain it";
+    Failure::usage("the path looks like a value", why, HOW_TO_PUT)
+}
+
+/// Refuses a URL or an assignment that cannot be a path.
+pub(crate) fn check_text(text: &str) -> Result<(), Failure> {
+    let is_invalid = text.contains("//") || !text.trim_end_matches('*').chars().all(is_path_character);
+    if text.contains("://") || (text.contains('=') && is_invalid) { Err(value_as_path()) } else { Ok(()) }
+}
+
+/// Refuses `NAME=value`, without sending the value.
+pub(super) async fn check_assignment(client: &Client, environment: &str, path: &str, purpose: Purpose) -> Result<(), Failure> {
+    match purpose {
+        // Base64 with padding: what precedes a slash is part of the value.
+        Purpose::Prompt if path.ends_with('=') && !path.trim_end_matches('=').contains('=') => return Err(value_as_path()),
+        Purpose::Prompt => {}
+        Purpose::Lookup | Purpose::Target if assigns_variable(path) => {}
+        _ => return Ok(()),
+    }
+    for start in up_to_assignments(path) {
+        match (existence::is_listed(client, environment, start).await?, purpose) {
+            (Some(true), _) => {}
+            (None, Purpose::Lookup | Purpose::Target) => break,
+            (_, Purpose::Lookup) => {
+                let why = "no secret has this path, and it looks like a value, so it was not sent";
+                return Err(Failure::new(Exit::NotFound, "cannot find the secret", why).next(HOW_TO_PUT));
+            }
+            (_, Purpose::Target) => return Err(value_as_path().next(format!("{HOW_TO_PUT}. If it is a path, start it with /"))),
+            _ => return Err(value_as_path()),
+        }
+    }
+    Ok(())
+}
+
+/// Refuses `prod:PATH` where `production` exists. `text` names no environment, and was resolved to `path`.
+pub(super) async fn check_environment(
+    client: &Client,
+    text: &str,
+    environment: &str,
+    path: &str,
+    purpose: Purpose,
+) -> Result<(), Failure> {
+    let Some((name, rest)) = text.split_once(':') else { return Ok(()) };
+    // Reading `Logging:Level` stays one call.
+    let plain = if purpose == Purpose::Lookup { name.to_owned() } else { name.to_ascii_lowercase().replace('_', "-") };
+    if !may_be_environment(&plain) {
+        return Ok(());
+    }
+    let known = environments(client).await?;
+    let Some(meant) = near_miss(name, &known) else { return Ok(()) };
+    let start = up_to_assignments(path).next().unwrap_or(path);
+    let is_accepted = match (existence::is_listed(client, environment, start).await?, purpose) {
+        (Some(is_listed), _) => is_listed,
+        (None, Purpose::Write | Purpose::Prompt) if !path.contains('=') => {
+            existence::has_version(client, environment, path).await
+        }
+        (None, _) => purpose == Purpose::Lookup,
+    };
+    if is_accepted {
+        return Ok(());
+    }
+    let rest = if rest.contains('=') { "PATH" } else { rest };
+    Err(Failure::new(Exit::NotFound, format!("cannot use {name}:{rest}"), format!("environment {name} does not exist"))
+        .next(format!("did you mean {meant}:{rest}? For a path in {environment}, write {environment}:{name}:{rest}")))
+}
+
+/// The environment that `prod`, `prd` or `Production` probably means.
+pub(crate) fn near_miss<'a>(name: &str, known: &'a [v1::Environment]) -> Option<&'a str> {
+    let mut names = known.iter().map(|environment| environment.name.as_str());
+    let name = name.to_ascii_lowercase();
+    proto_text::nearest(&name, names.clone())
+        .or_else(|| names.find(|full| name.len() > 2 && full.replace(['a', 'e', 'i', 'o', 'u'], "").starts_with(&name)))
+}
+
+/// Whether the path ends like a line of a dotenv file. `CN=web`, `zone=eu` and the padding of Base64 do not.
+fn assigns_variable(path: &str) -> bool {
+    path.rsplit('/').next().and_then(|last| last.split_once('=')).is_some_and(|(name, value)| {
+        name.len() > 2
+            && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_')
+            && value.bytes().any(|byte| byte != b'=')
+    })
+}
+
+/// The path up to the end of each segment that contains `=`, shortest first.
+fn up_to_assignments(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('=').map(move |(at, _)| path[at..].find('/').map_or(path, |end| &path[..at + end]))
+}

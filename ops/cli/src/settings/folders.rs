@@ -1,0 +1,25 @@
+//! The folders of secrets that the project file names.
+
+use super::{ProjectFile, Session};
+use crate::{
+    exit::Failure,
+    secret_path::{folder, relative},
+};
+
+impl Session {
+    /// The folder of `holdfast init FOLDER`, with its trailing slash. It applies in every environment.
+    pub(crate) fn project_folder(&self) -> Result<Option<String>, Failure> {
+        let Some(root) = self.project_root() else { return Ok(None) };
+        if let Some(known) = self.project_folder.get() {
+            return Ok(known.clone());
+        }
+        let read = ProjectFile::read_folder(root)?;
+        Ok(self.project_folder.get_or_init(|| read).clone())
+    }
+
+    /// The folders that `run` passes on, for advice. Empty if the file cannot be used.
+    pub(crate) fn project_prefixes(&self) -> Vec<String> {
+        let file = self.project_root().and_then(|root| ProjectFile::read(root).ok());
+        file.iter().flat_map(ProjectFile::folders).flatten().map(|prefix| folder(relative(&prefix))).collect()
+    }
+}
