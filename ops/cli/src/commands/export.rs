@@ -25,6 +25,7 @@ use crate::{
     input::DOCUMENT_BYTES_MAX,
     output::Format,
     process::Signals,
+    resolver::Purpose,
     settings::Session,
     transfer::{Form, several},
     value::Plain,
@@ -129,7 +130,7 @@ impl Export {
             ));
         }
         let only = match &self.prefix {
-            Some(prefix) => Some(Location::parse(session, client, prefix).await?.to_folder()),
+            Some(prefix) => Some(Location::resolve(session, client, prefix, Purpose::Folder).await?.to_folder()),
             None => None,
         };
         let collection = Collection::read(session, client, only).await?;

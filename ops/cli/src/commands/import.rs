@@ -24,7 +24,7 @@ use crate::{
     exit::{Cause, Doing, Exit, Failure},
     input,
     secret_path::relative,
-    settings::{PROJECT_FILE, ProjectFile, Session},
+    settings::Session,
     transfer::{Form, several},
     value::Plain,
 };
@@ -147,9 +147,6 @@ impl Import {
         let folder = Location { environment: environment.clone(), path: prefix.clone() };
         names::match_existing(session, &client, &folder, &mut entries).await?;
         let entries: Vec<Entry> = entries.into_iter().map(|(name, plain)| (format!("{prefix}{name}"), plain)).collect();
-        if self.prefix.is_none() {
-            warn_if_outside_project(session, &entries);
-        }
         if self.dry_run {
             let outlook = Outlook::of(&self, session, &client, (&environment, &prefix), entries).await?;
             return outlook.show(session, &environment);
@@ -304,15 +301,6 @@ fn ended(verb: &str, done: usize, asked: usize, failed: Vec<Failure>) -> Result<
         (false, 0) => failure,
         (false, _) => failure.next("fix what failed, and import again: --skip-existing leaves existing secrets unchanged"),
     })
-}
-
-/// The project's folders apply only to `run`, which would not find these secrets.
-fn warn_if_outside_project(session: &Session, entries: &[Entry]) {
-    let prefixes = session.project_root().and_then(|root| ProjectFile::read(root).ok()?.prefixes).unwrap_or_default();
-    let is_selected = entries.iter().any(|(path, _)| prefixes.iter().any(|prefix| path.starts_with(relative(prefix))));
-    if !is_selected && let Some(last) = prefixes.last() {
-        session.out.warn(&format!("these secrets are outside the folders of {PROJECT_FILE}: did you mean --prefix {last}?"));
-    }
 }
 
 fn warn_of_empty(session: &Session, paths: &[&str]) {

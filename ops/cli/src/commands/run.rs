@@ -20,7 +20,8 @@ use crate::{
     masking::Scope,
     output::time,
     process::parse_signal,
-    settings::{Session, is_ci},
+    resolver::{self, Purpose},
+    settings::{PROJECT_FILE, Session, is_ci},
 };
 
 const EXAMPLES: &str = "\
@@ -44,7 +45,7 @@ const STOP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Run {
-    /// A folder whose secrets the program gets; a later one overrides an earlier one. Without this and --env-file: what
+    /// A folder whose secrets the program gets; a later one overrides an earlier one. Default: what
     /// .holdfast.toml lists, or else the whole environment.
     #[arg(long, value_name = "FOLDER")]
     prefix: Vec<String>,
@@ -113,12 +114,22 @@ impl Run {
     }
 
     fn selection(&self, access: &Access) -> Result<Selection, Failure> {
-        let mut selection = Selection { prefixes: self.prefix.iter().cloned().map(Some).collect(), ..Selection::default() };
+        let (settings, mut selection) = (&access.settings, Selection::default());
+        for text in &self.prefix {
+            resolver::check_text(text)?;
+            // The reader splits off the environment, because it also works offline.
+            let prefix = if text.starts_with('.') { resolver::full_path(settings, text, Purpose::Folder)? } else { text.clone() };
+            selection.prefixes.push(Some(prefix));
+        }
+        if self.prefix.is_empty() {
+            if self.env_file.is_empty() || settings.project_folder()?.is_some() {
+                selection = access.default_selection(&[self.allow.as_slice(), &self.only].concat())?;
+            } else if let Some(last) = settings.project_prefixes().last() {
+                settings.out.note(&format!("--env-file replaces the folders of {PROJECT_FILE}; add --prefix {last} to get both"));
+            }
+        }
         for file in &self.env_file {
             selection.add_env_file(file)?;
-        }
-        if self.prefix.is_empty() && self.env_file.is_empty() {
-            selection = access.default_selection(&[self.allow.as_slice(), &self.only].concat())?;
         }
         Ok(Selection {
             only: self.only.clone(),

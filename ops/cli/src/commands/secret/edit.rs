@@ -41,7 +41,7 @@ It starts $VISUAL, $EDITOR or vi. A folder opens as YAML: change, add or remove 
 Your changes are saved together, unless someone else has changed the same secrets.
 After an error you can edit again. An empty file cancels.")]
 pub(crate) struct Edit {
-    /// A secret, a folder or an environment (default: the current environment).
+    /// A secret, a folder or an environment (default: the project or environment).
     path: Option<String>,
     #[command(flatten)]
     proposal: Proposal,
@@ -68,10 +68,7 @@ enum Saved {
 impl Edit {
     pub(crate) async fn run(mut self, session: &Session) -> Result<(), Failure> {
         let mut client = session.client().await?;
-        let location = match &self.path {
-            Some(path) => Location::parse(session, &client, path).await?,
-            None => Location { environment: session.environment()?, path: String::new() },
-        };
+        let location = Location::for_editor(session, &client, self.path.as_deref()).await?;
         let location = if location.means_folder(&client).await? { location.to_folder() } else { location };
         let (mut versions, values) = load(session, &client, &location).await?;
         let mut draft = Draft::new(&location, values)?;
