@@ -93,7 +93,7 @@ def test_a_moved_or_ended_session_does_not_lead_to_the_environment_of_the_profil
     profile = f'addr = "{cluster.addresses[0]}"\nca_file = "{cluster.ca_file}"\ntoken_file = "{cluster.kit}/root-token"\n'
     Path("client.toml").write_text(profile + 'environment = "production"\n')
     Path("repository").mkdir()
-    Path("repository/.holdfast.toml").write_text(f'environment = "{root.environment}"\nprefixes = ["app/"]\n')
+    Path("repository/.holdfast.toml").write_text(f'version = 2\nenvironment = "{root.environment}"\nfolder = "app/"\n')
     monkeypatch.setenv("HOLDFAST_CONFIG", str(Path("client.toml").absolute()))
     monkeypatch.delenv("HOLDFAST_ENV")
     monkeypatch.chdir("repository")

@@ -51,7 +51,7 @@ def find_session() -> tuple[Json, Path] | None:
 
 def _read_project(root: Path) -> Json:
     settings = read_toml(root / ".holdfast.toml", "project file")
-    if settings.get("version", 0) not in (0, 1):
+    if settings.get("version", 0) not in (0, 1, 2):
         raise misconfigured(f"{root}/.holdfast.toml has a version that this release does not know; upgrade holdfast")
     return settings
 
