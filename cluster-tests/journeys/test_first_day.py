@@ -13,7 +13,7 @@ from testkit.company.api import Api
 
 URL = "https://holdfast.example.org:7100"
 DENIED, UNAUTHENTICATED = 4, 5
-SESSION = """mkdir shop; cd shop; holdfast init --prefix shop/
+SESSION = """mkdir shop; cd shop; holdfast init shop
     holdfast session start; holdfast run -- printenv KEY; holdfast session end"""
 
 
