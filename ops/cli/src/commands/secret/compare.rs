@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::Args;
+use futures::future::{join, try_join4};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
@@ -57,12 +58,13 @@ type Listing = BTreeMap<String, v1::SecretSummary>;
 impl Compare {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let mut from = Location::parse(session, &client, &self.from).await?;
-        let mut to = Location::parse(session, &client, &self.to).await?;
+        let (from, to) = join(Location::parse(session, &client, &self.from), Location::parse(session, &client, &self.to)).await;
+        let (mut from, mut to) = (from?, to?);
         if to.is_folder() || from.means_folder(&client).await? || to.means_folder(&client).await? {
             (from, to) = (from.to_folder(), to.to_folder());
         }
-        let (left, right) = (from.list(&client, false).await?, to.list(&client, false).await?);
+        let (left, right) = join(from.list(&client, false), to.list(&client, false)).await;
+        let (left, right) = (left?, right?);
         for (text, location, listing) in [(&self.from, &from, &left), (&self.to, &to, &right)] {
             // A misspelled environment would otherwise pass for an empty folder.
             if listing.is_empty() && !location.path.is_empty() && (from.path != to.path || left.len() + right.len() == 0) {
@@ -71,15 +73,21 @@ impl Compare {
                 return Err(failure.next("check the name with `holdfast env list` or `holdfast ls`"));
             }
         }
-        let mut verdicts = absent(&client, &left, (&to, &right), || Verdict::OnlyInFrom).await?;
-        verdicts.extend(absent(&client, &right, (&from, &left), || Verdict::OnlyInTo).await?);
         let shared: BTreeSet<&String> = left.keys().filter(|name| right.contains_key(*name)).collect();
+        let items = |listing: &Listing| -> Vec<v1::GetManyItem> {
+            shared.iter().filter(|_| !self.names_only).map(|name| bulk::listed_version(&listing[*name])).collect()
+        };
+        let (mut verdicts, only_in_to, before, after) = try_join4(
+            absent(&client, &left, (&to, &right), || Verdict::OnlyInFrom),
+            absent(&client, &right, (&from, &left), || Verdict::OnlyInTo),
+            bulk::read_permitted(session, &client, &from.environment, items(&left)),
+            bulk::read_permitted(session, &client, &to.environment, items(&right)),
+        )
+        .await?;
+        verdicts.extend(only_in_to);
         if self.names_only {
             verdicts.extend(shared.into_iter().map(|name| (name.clone(), Verdict::Same)));
         } else {
-            let items = |listing: &Listing| shared.iter().map(|name| bulk::listed_version(&listing[*name])).collect();
-            let before = bulk::read_permitted(session, &client, &from.environment, items(&left)).await?;
-            let after = bulk::read_permitted(session, &client, &to.environment, items(&right)).await?;
             verdicts.extend(shared.into_iter().cloned().zip(before.into_iter().zip(after).map(Verdict::of_values)));
         }
         let (same, rows): (Vec<_>, Vec<_>) = verdicts
