@@ -85,6 +85,8 @@ service! {
         list(ListRequest) -> ListResponse;
         /// Finds secrets by tag, owner, type and custom metadata, one page.
         search(SearchRequest) -> ListResponse;
+        /// Finds secrets by name, ignoring case and punctuation, one page.
+        find_names(FindNamesRequest) -> ListResponse;
         /// Metadata of a secret and of all its versions.
         history(HistoryRequest) -> HistoryResponse;
         /// Makes a new version with the value of an older one.
@@ -170,6 +172,8 @@ service! {
         delete(DeletePolicyRequest) -> DeletePolicyResponse;
         /// Whether somebody may do something, and why.
         test(TestPolicyRequest) -> TestPolicyResponse;
+        /// Whether the caller has a capability on each of up to 1,024 paths.
+        test_many(TestManyRequest) -> TestManyResponse;
         /// What a policy would have made of past requests.
         simulate(SimulatePolicyRequest) -> SimulatePolicyResponse;
         /// Lists what changes when stored Vault policies are evaluated by their text.

@@ -36,6 +36,13 @@ asked! {
     v1::PutRequest: path, v1::PatchRequest: path, v1::GetRequest: path, v1::SetMetadataRequest: path, v1::ListRequest: prefix,
     v1::SearchRequest: prefix, v1::HistoryRequest: path, v1::RollbackRequest: path, v1::VersionsRequest: path,
     v1::CopyRequest: from, v1::WatchRequest: prefix, v1::TestPolicyRequest: path, v1::ReadersRequest: path, v1::TotalsRequest: prefix,
+    v1::FindNamesRequest: prefix,
+}
+
+impl Asked for v1::TestManyRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
 }
 
 macro_rules! asked_of_system {

@@ -19,6 +19,11 @@ pub(crate) fn check(search: &v1::SearchRequest) -> Result<(), Rejection> {
     Ok(())
 }
 
+/// A name without its case and punctuation.
+pub(crate) fn normalized(name: &str) -> Vec<u8> {
+    name.bytes().filter(u8::is_ascii_alphanumeric).map(|byte| byte.to_ascii_lowercase()).collect()
+}
+
 /// One page, and the cursor of the next one (empty on the last).
 pub(crate) struct Page {
     pub(crate) entries: Vec<v1::ListEntry>,

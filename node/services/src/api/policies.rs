@@ -10,7 +10,7 @@ use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::policy::{Capability, Explanation, Policy, Question, Whom};
 use node_domain::replay::Replay;
 use node_domain::token::Token;
-use node_domain::{Command, Rejection, State};
+use node_domain::{Command, Rejection, State, limits};
 use proto::v1;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -28,6 +28,7 @@ served! {
         list(v1::ListPoliciesRequest) -> v1::ListPoliciesResponse;
         delete(v1::DeletePolicyRequest) -> v1::DeletePolicyResponse;
         test(v1::TestPolicyRequest) -> v1::TestPolicyResponse;
+        test_many(v1::TestManyRequest) -> v1::TestManyResponse;
         simulate(v1::SimulatePolicyRequest) -> v1::SimulatePolicyResponse;
         check_upgrade(v1::CheckPolicyUpgradeRequest) -> v1::CheckPolicyUpgradeResponse;
         confirm_upgrade(v1::ConfirmPolicyUpgradeRequest) -> v1::ConfirmPolicyUpgradeResponse;
@@ -78,11 +79,7 @@ impl PoliciesService {
 
     async fn test(&self, call: Call<v1::TestPolicyRequest>) -> Reply<v1::TestPolicyResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyTest);
-        let parsed = parse_question(&message).and_then(|question| match question.capability {
-            // An older leader could not decode the question.
-            Capability::Scan => self.0.view().state.check_level(Operation::ScanExport).map(|()| question),
-            _ => Ok(question),
-        });
+        let parsed = self.question(&message);
         let parsed = parsed.map(|mut question| {
             // A question about oneself comes from where one is.
             if question.whom == Whom::Oneself && message.address.is_empty() {
@@ -112,6 +109,40 @@ impl PoliciesService {
             .map(|(token, explanation)| policy_rules::show_judgement(&done.view.state, token, explanation))
             .collect();
         Ok(v1::TestPolicyResponse { judgements, policies })
+    }
+
+    /// It is recorded as one ordinary test, which a leader of any release can decide.
+    async fn test_many(&self, call: Call<v1::TestManyRequest>) -> Reply<v1::TestManyResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PolicyTest);
+        let v1::TestManyRequest { environment, capability, paths } = message;
+        let summary = v1::TestPolicyRequest { environment, capability, path: covering_pattern(&paths), ..Default::default() };
+        let parsed = self.question(&summary);
+        let command = parsed.clone().map(|question| Command::TestPolicy(Box::new(question)));
+        let view = self.0.submit(&caller, &summary, command).await?.view;
+        let Question { capability, environment, .. } = parsed?;
+        let token = caller.token_of_answer(&view)?.clone();
+        // A token can have thousands of rules.
+        let answer = move || -> Vec<bool> {
+            let asking = caller.asking(&view, &token);
+            let judge = |path: &str| match &environment {
+                Some(environment) if capability == Capability::List && (path.is_empty() || path.ends_with('/')) => {
+                    view.state.judge_listing(&asking, environment, path)
+                }
+                environment => view.state.judge(&asking, capability, environment.as_ref(), path),
+            };
+            paths.iter().map(|path| path.len() <= limits::PATH_BYTES_MAX && judge(path).is_allowed()).collect()
+        };
+        let allowed = tokio::task::spawn_blocking(answer).await.map_err(|error| Refused::fault("test a policy", &error))?;
+        Ok(v1::TestManyResponse { allowed })
+    }
+
+    fn question(&self, message: &v1::TestPolicyRequest) -> Result<Question, Rejection> {
+        let question = parse_question(message)?;
+        if question.capability == Capability::Scan {
+            // An older leader could not decode the question.
+            self.0.view().state.check_level(Operation::ScanExport)?;
+        }
+        Ok(question)
     }
 
     async fn simulate(&self, call: Call<v1::SimulatePolicyRequest>) -> Reply<v1::SimulatePolicyResponse> {
@@ -165,6 +196,15 @@ fn show_policy(state: &State, name: &str) -> Reply<v1::Policy> {
 pub(crate) fn with_text(state: &State, policy: &Policy) -> v1::Policy {
     let vault_text = state.areas().acl.get(policy.name.as_str()).map(|written| written.text.clone()).unwrap_or_default();
     v1::Policy { vault_text, ..policy_rules::show_policy(policy) }
+}
+
+/// The innermost valid folder that contains all paths, as in `app/*`.
+fn covering_pattern(paths: &[String]) -> String {
+    let first = paths.first().map_or("", String::as_str);
+    let ends = first.match_indices('/').map(|(at, _)| at + 1).take_while(|end| *end < limits::PATH_BYTES_MAX);
+    let covers =
+        |end: &usize| convert::path(&first[..end - 1]).is_ok() && paths.iter().all(|path| path.starts_with(&first[..*end]));
+    format!("{}*", &first[..ends.take_while(covers).last().unwrap_or(0)])
 }
 
 fn parse_question(message: &v1::TestPolicyRequest) -> Result<Question, Rejection> {

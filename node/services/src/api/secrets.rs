@@ -18,7 +18,7 @@ use node_domain::state::Sight;
 use node_domain::{Answer, Command, Rejection};
 use proto::v1;
 use proto::v1::transact_item::Change;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -147,6 +147,7 @@ served! {
         set_metadata(v1::SetMetadataRequest) -> v1::SetMetadataResponse;
         list(v1::ListRequest) -> v1::ListResponse;
         search(v1::SearchRequest) -> v1::ListResponse;
+        find_names(v1::FindNamesRequest) -> v1::ListResponse;
         history(v1::HistoryRequest) -> v1::HistoryResponse;
         rollback(v1::RollbackRequest) -> v1::PutResponse;
         delete(v1::VersionsRequest) -> v1::VersionsResponse;
@@ -243,6 +244,21 @@ impl SecretsService {
         };
         let within = listing::check(&message).and_then(|()| within(&message.environment, &message.prefix));
         self.list_page(&caller, &message, within, page).await
+    }
+
+    async fn find_names(&self, call: Call<v1::FindNamesRequest>) -> Reply<v1::ListResponse> {
+        let (caller, message) = self.0.receive(call, Operation::SecretSearch);
+        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>, expiry: &ExpirySettings| {
+            let names: BTreeSet<Vec<u8>> = message.names.iter().map(|name| listing::normalized(name)).collect();
+            let fits = |secret: &Secret| {
+                let path = secret.path.as_str();
+                let is_named = path.strip_prefix(folder.as_str()).is_some_and(|name| names.contains(&listing::normalized(name)));
+                is_named && secret.live().is_some() && sight.shows(path)
+            };
+            let (cursor, size) = (&cursor::decode(&message.cursor), listing::page_size(u32::MAX));
+            listing::Wanted { home, folder, cursor, size, fits, show: listing::described, expiry }.deep()
+        };
+        self.list_page(&caller, &message, within(&message.environment, &message.prefix), page).await
     }
 
     async fn history(&self, call: Call<v1::HistoryRequest>) -> Reply<v1::HistoryResponse> {

@@ -46,6 +46,7 @@ macro_rules! refused {
 refused! {
     put(PutRequest) -> PutResponse, patch(PatchRequest) -> PutResponse, get(GetRequest) -> GetResponse,
     get_many(GetManyRequest) -> GetManyResponse, set_metadata(SetMetadataRequest) -> SetMetadataResponse,
+    find_names(FindNamesRequest) -> ListResponse,
     list(ListRequest) -> ListResponse, search(SearchRequest) -> ListResponse, history(HistoryRequest) -> HistoryResponse,
     rollback(RollbackRequest) -> PutResponse, delete(VersionsRequest) -> VersionsResponse,
     undelete(VersionsRequest) -> VersionsResponse, destroy(VersionsRequest) -> VersionsResponse,
