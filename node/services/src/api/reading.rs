@@ -11,6 +11,7 @@ use node_domain::decide::Readable;
 use node_domain::ids::{EnvironmentName, SecretId, SecretPath};
 use node_domain::limits;
 use node_domain::operation::Operation;
+use node_domain::policy::Capability;
 use node_domain::sealed::Payload;
 use node_domain::{Answer, Command, Rejection};
 use proto::v1;
@@ -80,15 +81,13 @@ impl ServiceContext {
         message: &v1::GetManyRequest,
         fails_all: fn(&Refused) -> bool,
     ) -> Reply<v1::GetManyResponse> {
-        let command = parse_get_many(message);
+        let command = parse_get_many(message).and_then(|command| self.check_answer_size(caller, &command).map(|()| command));
         let done = self.submit(caller, message, command).await?;
         let environment = EnvironmentName::parse(&message.environment)?;
         let readables = readables(done.answer)?;
         let sizes = readables.iter().flatten().map(|readable| readable.version.seal.size_bytes as usize);
         if sizes.sum::<usize>() > ANSWER_BYTES_MAX {
-            return Err(Refused::resource_exhausted(format!(
-                "the requested values exceed {ANSWER_BYTES_MAX} bytes in total: request fewer at once"
-            )));
+            return Err(Refused::resource_exhausted(too_large()));
         }
         let mut results = Vec::with_capacity(message.items.len());
         for readable in readables {
@@ -102,6 +101,25 @@ impl ServiceContext {
             }
         }
         Ok(v1::GetManyResponse { results, index: done.index })
+    }
+
+    /// Refuses a batch that is too large before its reads are recorded, because the client will request them again in parts. Only values
+    /// that the caller may read are counted, so the refusal reveals nothing about the others.
+    fn check_answer_size(&self, caller: &Caller, command: &Command) -> Result<(), Rejection> {
+        let Command::ReadMany { environment, items } = command else { return Ok(()) };
+        let view = self.view();
+        let (Ok(home), Ok(token)) = (view.state.environment(environment), caller.token(&view)) else { return Ok(()) };
+        let size = |(path, version): &(SecretPath, Option<u64>)| {
+            Some(home.secret(path).ok()?.readable(*version).ok()?.seal.size_bytes as usize)
+        };
+        if items.iter().filter_map(size).sum::<usize>() <= ANSWER_BYTES_MAX {
+            return Ok(());
+        }
+        let asking = caller.asking(&view, token);
+        let permitted = items
+            .iter()
+            .filter(|(path, _)| view.state.judge(&asking, Capability::Read, Some(environment), path.as_str()).is_allowed());
+        if permitted.filter_map(size).sum::<usize>() > ANSWER_BYTES_MAX { Err(Rejection::Limit(too_large())) } else { Ok(()) }
     }
 
     /// Opens a version whose record has committed.
@@ -219,6 +237,11 @@ impl ServiceContext {
         }
         Refused::not_found(format!("v{version} was destroyed meanwhile")).into()
     }
+}
+
+/// Clients recognize this refusal by the word "fewer".
+fn too_large() -> String {
+    format!("the requested values exceed {ANSWER_BYTES_MAX} bytes in total: request fewer at once")
 }
 
 fn parse_get(message: &v1::GetRequest) -> Result<Command, Rejection> {
