@@ -23,6 +23,7 @@
 //! # This crate never
 //! prints or keeps a value, and decides nothing: what is allowed, and what happened, the cluster says.
 
+mod bulk;
 mod client;
 mod cloud_login;
 mod config;
@@ -45,10 +46,12 @@ pub use proto_cloud::{Cloud, IdentityError};
 pub use proxy::has_fallback_proxy;
 
 pub use crate::{
+    bulk::{CALLS_IN_FLIGHT, Values, write_concurrency},
     client::{Client, Credentials, EditObserver, Service},
     cloud_login::{CloudLogin, CloudLoginError},
     config::{ClientConfig, ConfigError, Identity, Token},
     error::ClientError,
+    retry::{Attempt, with_retries},
     services::*,
     streams::{Answers, ReadStream},
     timelines::KnownTimelines,

@@ -20,6 +20,29 @@ const ELSEWHERE: &str = "holdfast-elsewhere";
 const RETRY_AFTER: &str = "retry-after-ms";
 const RETRY: Backoff = Backoff::from_millis(20, 500).with_jitter(|| Uuid::new_v4().as_bytes()[0]);
 
+/// The outcome of one attempt of [`with_retries`].
+#[derive(Debug)]
+pub enum Attempt<T> {
+    /// Another attempt would end in the same way.
+    Final(T),
+    /// Another attempt may succeed, after the wait that the server asked for, if any.
+    Transient(T, Option<Duration>),
+}
+
+/// Retries a plain HTTP request, and returns the last outcome. Such a request has no request id, so `send` decides what is safe to
+/// repeat. The gRPC methods of a client retry by themselves.
+pub async fn with_retries<T, F: Future<Output = Attempt<T>>>(attempts_max: u32, backoff: Backoff, send: impl Fn() -> F) -> T {
+    let mut retries = 0;
+    loop {
+        let wait = match send().await {
+            Attempt::Transient(_, wait) if retries + 1 < attempts_max => wait,
+            Attempt::Final(outcome) | Attempt::Transient(outcome, _) => return outcome,
+        };
+        tokio::time::sleep(wait.unwrap_or(backoff.delay(retries)).min(backoff.max())).await;
+        retries += 1;
+    }
+}
+
 /// Whether another node, or the same one later, may give the answer.
 pub(crate) fn may_help(status: &Status) -> bool {
     match status.code() {
@@ -36,7 +59,11 @@ pub(crate) fn may_help(status: &Status) -> bool {
 /// which is the same in every release, tells them apart.
 pub(crate) fn rate_limit_wait(status: &Status, attempt: u32) -> Option<Duration> {
     let milliseconds = status.metadata().get(RETRY_AFTER)?.to_str().ok()?.parse().ok()?;
-    status.message().contains("the rate limit").then(|| Duration::from_millis(milliseconds) + wait(attempt))
+    names_rate_limit(status.message()).then(|| Duration::from_millis(milliseconds) + wait(attempt))
+}
+
+pub(crate) fn names_rate_limit(message: &str) -> bool {
+    message.contains("the rate limit")
 }
 
 /// Turns a load balancer's error page into the status that gRPC defines for it. tonic would decode the page as a message, and would
