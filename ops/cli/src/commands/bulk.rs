@@ -2,12 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use futures::{StreamExt, stream};
-use proto_client::{
-    Client,
-    v1::{self, get_many_result},
-};
-use tonic::Code;
+pub(super) use proto_client::CALLS_IN_FLIGHT;
+use proto_client::{Client, v1};
 
 use super::permissions::may_each;
 use crate::{
@@ -15,12 +11,6 @@ use crate::{
     settings::Session,
     value::Plain,
 };
-
-/// Concurrent calls about one secret each, where they carry little data. The leader commits them together.
-pub(super) const CALLS_IN_FLIGHT: usize = 64;
-/// Secrets read by one call, where their values are not too large for one answer.
-const READ_TOGETHER: usize = 50;
-const IN_FLIGHT: usize = 4;
 
 /// For each requested version, in order: its value, or why it was refused.
 type Values = Vec<Result<Plain, Failure>>;
@@ -56,7 +46,7 @@ pub(super) async fn read_permitted(
     Ok(items.iter().map(value).collect())
 }
 
-/// Reads in batches, several at a time.
+/// Reads with a progress bar.
 pub(super) async fn read(
     session: &Session,
     client: &Client,
@@ -64,39 +54,12 @@ pub(super) async fn read(
     items: &[v1::GetManyItem],
 ) -> Result<Values, Failure> {
     let bar = session.out.progress(items.len() as u64, "reading");
-    let batches: Vec<_> = items.chunks(READ_TOGETHER).map(|items| read_batch(client, environment, items)).collect();
-    let mut answers = stream::iter(batches).buffered(IN_FLIGHT);
-    let mut remaining = items.iter();
-    let mut values = Vec::with_capacity(items.len());
-    while let Some(results) = answers.next().await {
-        for (result, v1::GetManyItem { path, .. }) in results?.into_iter().zip(remaining.by_ref()) {
-            bar.inc(1);
-            values.push(match result.result {
-                Some(get_many_result::Result::Found(answer)) => Ok(Plain::from(answer.value)),
-                Some(get_many_result::Result::Refused(refusal)) => {
-                    Err(exit::refused(&format!("read {path}"), refusal.code, &refusal.message))
-                }
-                None => Err(exit::refused(&format!("read {path}"), 2, "the node returned an empty response")),
-            });
-        }
-    }
+    let answer = client.secrets().get_all(environment, items, |count| bar.inc(count as u64)).await;
     bar.finish_and_clear();
-    Ok(values)
-}
-
-/// Reads in one call, or in several where the values are too large for one answer.
-async fn read_batch(client: &Client, environment: &str, items: &[v1::GetManyItem]) -> Result<Vec<v1::GetManyResult>, Failure> {
-    let mut waiting = vec![items];
-    let mut results = Vec::with_capacity(items.len());
-    while let Some(items) = waiting.pop() {
-        let request = v1::GetManyRequest { environment: environment.to_owned(), items: items.to_vec() };
-        match client.secrets().get_many(request).await {
-            Err(error) if error.code == Code::ResourceExhausted && items.len() > 1 => {
-                let (first, rest) = items.split_at(items.len() / 2);
-                waiting.extend([rest, first]);
-            }
-            answer => results.extend(answer.doing(|| "read the secrets".to_owned())?.results),
-        }
-    }
-    Ok(results)
+    let results = answer.doing(|| "read the secrets".to_owned())?.results;
+    let values = items.iter().zip(results).map(|(item, result)| match result {
+        Ok(found) => Ok(Plain::from(found.value)),
+        Err(refusal) => Err(exit::refused(&format!("read {}", item.path), refusal.code, &refusal.message)),
+    });
+    Ok(values.collect())
 }

@@ -1,11 +1,10 @@
 //! Reads secrets from the cluster or from a cache, and keeps track of what it read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use proto_client::{
-    Client,
-    v1::{self, get_many_result},
-};
+use futures::future::join_all;
+use proto_client::{Client, Values, v1};
+use tokio::sync::OnceCell;
 use zeroize::Zeroizing;
 
 use super::{
@@ -20,10 +19,6 @@ use crate::{
     value::Plain,
 };
 
-/// Values of 1 MiB each still fit an answer of 64 MiB.
-const BATCH_MAX: usize = 50;
-const PAGE_ENTRIES_MAX: u32 = 10_000;
-
 enum Origin {
     Cluster(Client),
     Cache(Snapshot),
@@ -33,6 +28,8 @@ enum Origin {
 pub(crate) struct Reader {
     origin: Origin,
     settings: Session,
+    environments: OnceCell<v1::ListEnvironmentsResponse>,
+    refusals: BTreeMap<SecretId, v1::Refusal>,
     /// The only environment in which the token of a development session is valid.
     pub(crate) session_environment: Option<String>,
     pub(crate) interest: Interest,
@@ -52,6 +49,8 @@ impl Reader {
         Reader {
             origin,
             settings: settings.clone(),
+            environments: OnceCell::new(),
+            refusals: BTreeMap::new(),
             session_environment: None,
             interest: Interest::default(),
             snapshot: Snapshot::default(),
@@ -75,7 +74,8 @@ impl Reader {
         if let Some((name, path)) = text.split_once(':').filter(|(name, _)| !name.contains('/')) {
             let is_environment = match &self.origin {
                 Origin::Cluster(client) => {
-                    let known = client.environments().list(v1::ListEnvironmentsRequest {}).await;
+                    let service = client.environments();
+                    let known = self.environments.get_or_try_init(|| service.list(v1::ListEnvironmentsRequest {})).await;
                     known.doing(|| "list the environments".to_owned())?.environments.iter().any(|known| known.name == name)
                 }
                 // A session reads one environment.
@@ -119,30 +119,58 @@ impl Reader {
         .next(format!("give -e {environment} or run `holdfast session end`, to use your own token")))
     }
 
-    /// Reads these secrets in few calls, so that [`Reader::value`] needs no more.
-    pub(crate) async fn prefetch(&mut self, ids: &[SecretId]) -> Result<(), Failure> {
+    /// Reads these secrets together, so that [`Reader::value`] needs no more calls. It reports the refusal of a single secret then.
+    pub(crate) async fn load(&mut self, ids: &[SecretId]) -> Result<(), Failure> {
         ids.iter().try_for_each(|id| self.check_session(&id.environment))?;
-        let missing: BTreeSet<&SecretId> = ids.iter().filter(|id| !self.snapshot.secrets.contains_key(id)).collect();
-        let missing: Vec<&SecretId> = missing.into_iter().collect();
-        for batch in missing.chunk_by(|one, other| one.environment == other.environment).flat_map(|ids| ids.chunks(BATCH_MAX)) {
-            self.interest.secrets.extend(batch.iter().copied().cloned());
-            let results = match &self.origin {
-                Origin::Cluster(client) => fetch_values(client, batch, &mut self.interest).await?,
-                Origin::Cache(cache) => {
-                    let cached = |id: &&SecretId| cache.secrets.get(id).cloned().ok_or_else(|| not_cached(&id.path));
-                    batch.iter().map(cached).collect()
-                }
-            };
-            let mut refusal = None;
-            for (id, result) in batch.iter().zip(results) {
-                match result {
-                    Ok(entry) => drop(self.snapshot.secrets.insert((*id).clone(), entry)),
-                    Err(failure) => refusal = refusal.or(Some(failure)),
-                }
+        let is_new = |id: &&SecretId| !self.snapshot.secrets.contains_key(*id) && !self.refusals.contains_key(*id);
+        let missing: BTreeSet<&SecretId> = ids.iter().filter(is_new).collect();
+        let missing: Vec<SecretId> = missing.into_iter().cloned().collect();
+        self.interest.secrets.extend(missing.iter().cloned());
+        let client = match &self.origin {
+            Origin::Cluster(client) => client,
+            Origin::Cache(cache) => {
+                self.snapshot.secrets.extend(missing.iter().filter_map(|id| Some((id.clone(), cache.secrets.get(id)?.clone()))));
+                return Ok(());
             }
-            refusal.map_or(Ok(()), Err)?;
+        };
+        let groups: Vec<&[SecretId]> = missing.chunk_by(|one, other| one.environment == other.environment).collect();
+        let calls: Vec<_> = groups.iter().map(|ids| fetch_values(client, ids)).collect();
+        let answers = join_all(calls).await;
+        for (ids, values) in groups.into_iter().zip(answers) {
+            self.store(ids, values?);
         }
         Ok(())
+    }
+
+    /// As [`Reader::load`], but fails if any secret is refused.
+    pub(crate) async fn prefetch(&mut self, ids: &[SecretId]) -> Result<(), Failure> {
+        self.load(ids).await?;
+        BTreeSet::from_iter(ids).into_iter().try_for_each(|id| self.loaded(id).map(|_| ()))
+    }
+
+    fn store(&mut self, ids: &[SecretId], values: Values) {
+        self.interest.first_index.entry(ids[0].environment.clone()).or_insert(values.index);
+        for (id, result) in ids.iter().zip(values.results) {
+            match result {
+                Ok(found) => {
+                    let v1::Version { version, expires_at_ms, .. } = found.version.unwrap_or_default();
+                    if expires_at_ms > 0 {
+                        self.interest.first_expiry_ms =
+                            Some(expires_at_ms.min(self.interest.first_expiry_ms.unwrap_or(u64::MAX)));
+                    }
+                    let entry = Entry { plain: Plain::from(found.value), version, read_at_ms: time::now_ms(), expires_at_ms };
+                    self.snapshot.secrets.insert(id.clone(), entry);
+                }
+                Err(refusal) => drop(self.refusals.insert(id.clone(), refusal)),
+            }
+        }
+    }
+
+    fn loaded(&self, id: &SecretId) -> Result<&Entry, Failure> {
+        self.snapshot.secrets.get(id).ok_or_else(|| match self.refusals.get(id) {
+            Some(refusal) => exit::refused(&format!("read {}", id.path), refusal.code, &refusal.message),
+            None => not_cached(&id.path),
+        })
     }
 
     /// Reads secrets in few calls, and leaves out those that are missing and optional.
@@ -151,9 +179,7 @@ impl Reader {
         ids: &'a [SecretId],
         is_optional: impl Fn(&SecretId) -> bool,
     ) -> Result<Vec<(&'a SecretId, Plain)>, Failure> {
-        self.prefetch(ids)
-            .await
-            .or_else(|failure| if is_missing(&failure) && ids.iter().any(&is_optional) { Ok(()) } else { Err(failure) })?;
+        self.load(ids).await?;
         let mut values = Vec::new();
         for id in ids {
             match self.value(id).await {
@@ -165,8 +191,8 @@ impl Reader {
     }
 
     pub(crate) async fn value(&mut self, id: &SecretId) -> Result<Plain, Failure> {
-        self.prefetch(std::slice::from_ref(id)).await?;
-        self.snapshot.secrets.get(id).map(|entry| entry.plain.clone()).ok_or_else(|| no_answer(id))
+        self.load(std::slice::from_ref(id)).await?;
+        Ok(self.loaded(id)?.plain.clone())
     }
 
     pub(crate) fn id_of(&self, reference: &Reference) -> Result<SecretId, Failure> {
@@ -193,55 +219,23 @@ pub(super) fn is_missing(failure: &Failure) -> bool {
 }
 
 async fn fetch_listing(client: &Client, folder: &Folder, interest: &mut Interest) -> Result<Listing, Failure> {
-    let mut request = v1::ListRequest {
+    let request = v1::ListRequest {
         environment: folder.environment.clone(),
         prefix: folder.prefix.clone(),
         recursive: true,
-        limit: PAGE_ENTRIES_MAX,
+        names_only: true,
         ..Default::default()
     };
-    let mut paths = Vec::new();
-    loop {
-        let page =
-            client.secrets().list(request.clone()).await.doing(|| format!("list the secrets of {}", folder.environment))?;
-        interest.first_index.entry(folder.environment.clone()).or_insert(page.index);
-        paths.extend(page.entries.into_iter().filter_map(|entry| Some(entry.secret?.path)));
-        if page.next_cursor.is_empty() {
-            return Ok(Listing { paths, read_at_ms: time::now_ms() });
-        }
-        request.cursor = page.next_cursor;
-    }
+    let listed = client.secrets().list_all(request).await.doing(|| format!("list the secrets of {}", folder.environment))?;
+    interest.first_index.entry(folder.environment.clone()).or_insert(listed.index);
+    Ok(Listing { paths: listed.entries.into_iter().map(|entry| entry.path).collect(), read_at_ms: time::now_ms() })
 }
 
-/// Reads secrets of one environment in one call; each is answered or refused by itself.
-async fn fetch_values(
-    client: &Client,
-    ids: &[&SecretId],
-    interest: &mut Interest,
-) -> Result<Vec<Result<Entry, Failure>>, Failure> {
-    let environment = ids[0].environment.clone();
-    let items = ids.iter().map(|id| v1::GetManyItem { path: id.path.clone(), version: id.version }).collect();
-    let answer = client.secrets().get_many(v1::GetManyRequest { environment: environment.clone(), items }).await;
-    let answer = answer.doing(|| format!("read the secrets of {environment}"))?;
-    interest.first_index.entry(environment).or_insert(answer.index);
-    let entry = |(id, result): (&&SecretId, v1::GetManyResult)| match result.result {
-        Some(get_many_result::Result::Found(found)) => {
-            let v1::Version { version, expires_at_ms, .. } = found.version.unwrap_or_default();
-            if expires_at_ms > 0 {
-                interest.first_expiry_ms = Some(expires_at_ms.min(interest.first_expiry_ms.unwrap_or(u64::MAX)));
-            }
-            Ok(Entry { plain: Plain::from(found.value), version, read_at_ms: time::now_ms(), expires_at_ms })
-        }
-        Some(get_many_result::Result::Refused(refusal)) => {
-            Err(exit::refused(&format!("read {}", id.path), refusal.code, &refusal.message))
-        }
-        None => Err(no_answer(id)),
-    };
-    Ok(ids.iter().zip(answer.results).map(entry).collect())
-}
-
-fn no_answer(id: &SecretId) -> Failure {
-    Failure::new(Exit::Unexpected, format!("cannot read {}", id.path), "the node's answer does not contain it")
+/// Reads one or more secrets of the same environment.
+async fn fetch_values(client: &Client, ids: &[SecretId]) -> Result<Values, Failure> {
+    let environment = &ids[0].environment;
+    let items: Vec<_> = ids.iter().map(|id| v1::GetManyItem { path: id.path.clone(), version: id.version }).collect();
+    client.secrets().get_all(environment, &items, |_| ()).await.doing(|| format!("read the secrets of {environment}"))
 }
 
 fn not_cached(what: &str) -> Failure {

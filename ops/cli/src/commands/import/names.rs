@@ -3,15 +3,19 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use proto_client::{Client, v1};
+use tonic::Code;
 
 use super::Entry;
 use crate::{
-    commands::{list_below, location::Location, permissions::listable_environments},
-    exit::{Exit, Failure},
+    commands::{list_below, location::Location, permissions::may_list_below},
+    exit::{Doing, Exit, Failure},
     settings::Session,
     transfer::several,
     variables::variable,
 };
+
+/// The server's limit for `FindNames`.
+const NAMES_MAX: usize = 1024;
 
 /// Renames such entries. A second secret with the same variable name would make `run` and `export` refuse the folder.
 pub(super) async fn match_existing(
@@ -24,7 +28,7 @@ pub(super) async fn match_existing(
         return Ok(());
     }
     // An import needs no list permission.
-    if !listable_environments(client).await?.iter().any(|(known, is_listable)| *is_listable && known.name == folder.environment) {
+    if !may_list_below(client, &folder.environment, &folder.path).await? {
         return Ok(());
     }
     let in_file: HashSet<&str> = entries.iter().map(|(name, _)| name.as_str()).collect();
@@ -33,9 +37,10 @@ pub(super) async fn match_existing(
         (in_file.contains(name) || in_file.contains(variable(name).as_str())).then(|| name.to_owned())
     };
     let options = v1::ListRequest { names_only: true, ..Default::default() };
-    let existing: BTreeSet<String> = match list_below(client, &folder.environment, &folder.path, options, relevant).await {
-        Err(failure) if failure.exit == Exit::Denied => return Ok(()),
-        listing => listing?.into_iter().collect(),
+    let names = entries.iter().map(|(name, _)| name.clone()).collect();
+    let existing: BTreeSet<String> = match find(client, &folder.environment, &folder.path, names, options).await {
+        Err(failure) if matches!(failure.exit, Exit::Denied | Exit::NotFound) => return Ok(()),
+        listing => listing?.into_iter().filter_map(relevant).collect(),
     };
     let mut by_variable: HashMap<String, Vec<&String>> = HashMap::new();
     for name in existing.iter().filter(|name| !in_file.contains(name.as_str())) {
@@ -59,4 +64,25 @@ pub(super) async fn match_existing(
         session.out.note(&format!("variables of existing secrets: {}", several(&renamed)));
     }
     Ok(())
+}
+
+/// The secrets of a folder that have these names or variable names, and possibly others: for very many names, and with nodes up to
+/// 0.4.0, the whole folder is listed with `options`.
+pub(super) async fn find(
+    client: &Client,
+    environment: &str,
+    folder: &str,
+    names: Vec<String>,
+    options: v1::ListRequest,
+) -> Result<Vec<v1::ListEntry>, Failure> {
+    if names.len() <= NAMES_MAX {
+        let request =
+            v1::FindNamesRequest { environment: environment.to_owned(), prefix: folder.to_owned(), names, ..Default::default() };
+        match client.secrets().find_names(request).await {
+            Err(error) if matches!(error.code, Code::Unimplemented | Code::InvalidArgument) => {}
+            Ok(page) if !page.next_cursor.is_empty() => {}
+            page => return Ok(page.doing(|| format!("list the secrets of {environment}"))?.entries),
+        }
+    }
+    list_below(client, environment, folder, options, Some).await
 }

@@ -5,9 +5,9 @@ use std::{collections::HashMap, io::Write};
 use proto_client::{Client, v1};
 use serde_json::json;
 
-use super::{Entry, Import, ended, warn_of_empty};
+use super::{Entry, Import, ended, names, warn_of_empty};
 use crate::{
-    commands::{bulk, permissions::may_each, secrets_below},
+    commands::{bulk, permissions::may_each},
     exit::{Exit, Failure},
     output::table,
     settings::Session,
@@ -43,9 +43,14 @@ pub(super) async fn there(
     entries: &[Entry],
     compare: bool,
 ) -> Result<Vec<There>, Failure> {
-    let listed = secrets_below(client, environment, folder).await?;
-    let versions: HashMap<_, _> =
-        listed.into_iter().filter(|secret| !secret.deleted).map(|secret| (secret.path, secret.newest_version)).collect();
+    let wanted = entries.iter().filter_map(|(path, _)| path.strip_prefix(folder)).map(str::to_owned).collect();
+    let listed = names::find(client, environment, folder, wanted, v1::ListRequest::default()).await?;
+    let versions: HashMap<_, _> = listed
+        .into_iter()
+        .filter_map(|entry| entry.secret)
+        .filter(|secret| !secret.deleted)
+        .map(|secret| (secret.path, secret.newest_version))
+        .collect();
     let mut stored = HashMap::new();
     if compare {
         let paths = entries.iter().map(|(path, _)| path.as_str()).filter(|path| versions.contains_key(*path));

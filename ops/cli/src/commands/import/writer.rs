@@ -3,20 +3,14 @@
 //! Transactions would be faster, but their audit records differ: queries for `secret.put` would miss them, and a denial would name the
 //! wrong secret.
 
-use futures::{StreamExt, stream};
-use indicatif::ProgressBar;
 use proto_client::{Client, v1};
 
 use super::{Entry, Fate, Import};
-use crate::{commands::bulk, exit::Doing, settings::Session, value::Plain};
-
-/// Limits the concurrent writes of large values, which must all meet their deadline.
-const BYTES_IN_FLIGHT_MAX: usize = 16 << 20;
+use crate::{exit::Doing, settings::Session, value::Plain};
 
 /// How many of these values are written at a time.
 pub(super) fn concurrency<'a>(values: impl Iterator<Item = &'a Plain>) -> usize {
-    let largest = values.map(Plain::size_bytes).fold(1, usize::max);
-    (BYTES_IN_FLIGHT_MAX / largest).clamp(1, bulk::CALLS_IN_FLIGHT)
+    proto_client::write_concurrency(values.map(Plain::size_bytes))
 }
 
 /// The result of each entry, in order.
@@ -28,35 +22,23 @@ pub(super) async fn write(
     entries: Vec<Entry>,
 ) -> Vec<(String, Fate)> {
     let bar = session.out.progress(entries.len() as u64, "importing");
-    let writer = Writer { import, session, client, environment, bar };
-    let in_flight = concurrency(entries.iter().map(|(_, plain)| plain));
-    let fates: Vec<Fate> = stream::iter(0..entries.len()).map(|at| writer.put(&entries[at])).buffered(in_flight).collect().await;
-    writer.bar.finish_and_clear();
-    entries.into_iter().map(|(path, _)| path).zip(fates).collect()
-}
-
-struct Writer<'a> {
-    import: &'a Import,
-    session: &'a Session,
-    client: &'a Client,
-    environment: &'a str,
-    bar: ProgressBar,
-}
-
-impl Writer<'_> {
-    async fn put(&self, (path, plain): &Entry) -> Fate {
-        let request = v1::PutRequest {
-            environment: self.environment.to_owned(),
-            path: path.clone(),
-            value: Some(v1::Value::from(plain)),
-            expect: self.import.expect(),
-            metadata: None,
-        };
-        let answer = self.client.secrets().put(request).await.doing(|| format!("write {path}"));
-        self.bar.inc(1);
-        if let Some(warning) = answer.as_ref().ok().and_then(|answer| answer.warning_text(path)) {
-            self.bar.suspend(|| self.session.out.warn(&warning));
+    let request = |(path, plain): Entry| v1::PutRequest {
+        environment: environment.to_owned(),
+        path,
+        value: Some(v1::Value::from(&plain)),
+        expect: import.expect(),
+        metadata: None,
+    };
+    let requests: Vec<_> = entries.into_iter().map(request).collect();
+    let answers = client.secrets().put_all(&requests, |count| bar.inc(count as u64)).await;
+    bar.finish_and_clear();
+    let mut fates = Vec::with_capacity(requests.len());
+    for (v1::PutRequest { path, .. }, answer) in requests.into_iter().zip(answers) {
+        if let Some(warning) = answer.as_ref().ok().and_then(|answer| answer.warning_text(&path)) {
+            session.out.warn(&warning);
         }
-        self.import.fate(answer)
+        let fate = import.fate(answer.doing(|| format!("write {path}")));
+        fates.push((path, fate));
     }
+    fates
 }

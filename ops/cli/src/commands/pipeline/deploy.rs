@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use clap::Args;
-use proto_client::v1::{self, expectation::Kind, get_many_result, transact_item::Change};
+use proto_client::v1::{self, expectation::Kind, transact_item::Change};
 use serde_json::json;
 
 use super::{
@@ -152,22 +152,23 @@ impl Deploy {
 }
 
 async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failure> {
-    let asked = items.iter().map(|item| v1::GetManyItem { path: item.path.clone(), version: 0 }).collect();
-    let request = v1::GetManyRequest { environment: run.record.environment.clone(), items: asked };
-    let answer = run.client.secrets().get_many(request).await.doing(|| "read the current values".to_owned())?;
+    let asked: Vec<_> = items.iter().map(|item| v1::GetManyItem { path: item.path.clone(), version: 0 }).collect();
+    let answer = run
+        .client
+        .secrets()
+        .get_all(&run.record.environment, &asked, |_| ())
+        .await
+        .doing(|| "read the current values".to_owned())?;
     for (item, result) in items.iter_mut().zip(answer.results) {
-        match result.result {
-            Some(get_many_result::Result::Found(found)) => {
-                item.old = Some((found.version.unwrap_or_default().version, found.value.into()))
-            }
-            Some(get_many_result::Result::Refused(refusal)) => {
+        match result {
+            Ok(found) => item.old = Some((found.version.unwrap_or_default().version, found.value.into())),
+            Err(refusal) => {
                 let failure = exit::refused(&format!("deploy {}", item.path), refusal.code, &refusal.message);
                 // Missing or deleted. If there is a live secret all the same, the transaction refuses to replace it.
                 if ![Exit::NotFound, Exit::Conflict].contains(&failure.exit) {
                     return Err(failure);
                 }
             }
-            None => {}
         }
     }
     Ok(())
