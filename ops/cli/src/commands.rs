@@ -394,22 +394,9 @@ async fn list_below<T>(
     options: v1::ListRequest,
     select: impl Fn(v1::ListEntry) -> Option<T>,
 ) -> Result<Vec<T>, Failure> {
-    let mut request = v1::ListRequest {
-        environment: environment.to_owned(),
-        prefix: folder(prefix),
-        recursive: true,
-        limit: PAGE_ENTRIES_MAX,
-        ..options
-    };
-    let mut found = Vec::new();
-    loop {
-        let page = client.secrets().list(request.clone()).await.doing(|| format!("list the secrets of {environment}"))?;
-        found.extend(page.entries.into_iter().filter_map(&select));
-        if page.next_cursor.is_empty() {
-            return Ok(found);
-        }
-        request.cursor = page.next_cursor;
-    }
+    let request = v1::ListRequest { environment: environment.to_owned(), prefix: folder(prefix), recursive: true, ..options };
+    let listed = client.secrets().list_all(request).await.doing(|| format!("list the secrets of {environment}"))?;
+    Ok(listed.entries.into_iter().filter_map(select).collect())
 }
 
 /// The condition of `--if-version`.

@@ -199,10 +199,9 @@ impl Selection {
         // A line that a later file overrides is not read.
         let last: BTreeMap<_, _> = self.assignments.iter().map(|line| (&line.name, line)).collect();
         let wanted: Vec<_> = last.into_values().filter(|line| self.only.is_empty() || self.only.contains(&line.name)).collect();
-        let required = wanted.iter().filter(|line| !self.optional.contains(&line.name));
-        let ids = required.filter_map(|line| line.reference.as_ref()).map(|reference| reader.id_of(reference));
+        let ids = wanted.iter().filter_map(|line| line.reference.as_ref()).map(|reference| reader.id_of(reference));
         let ids = ids.collect::<Result<Vec<_>, _>>()?;
-        reader.prefetch(&ids).await?;
+        reader.load(&ids).await?;
         for line in wanted {
             let value = match &line.reference {
                 Some(reference) => match reader.resolve(reference).await {

@@ -3,10 +3,7 @@
 use std::io::{self, Write};
 
 use clap::Args;
-use proto_client::{
-    Client,
-    v1::{self, get_many_result},
-};
+use proto_client::{Client, v1};
 use serde_json::json;
 use zeroize::Zeroizing;
 
@@ -26,9 +23,6 @@ use crate::{
     value::{Plain, field_text},
     variables::Variables,
 };
-
-/// Values of 1 MiB each still fit an answer of 64 MiB.
-const READ_TOGETHER: usize = 50;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -223,27 +217,16 @@ async fn read(
     paths: &[String],
     version: u64,
 ) -> Result<Vec<Result<Found, Failure>>, Failure> {
-    let mut results = Vec::with_capacity(paths.len());
-    for together in paths.chunks(READ_TOGETHER) {
-        let items = together.iter().map(|path| v1::GetManyItem { path: path.clone(), version }).collect();
-        let request = v1::GetManyRequest { environment: environment.to_owned(), items };
-        let answer = client.secrets().get_many(request).await.doing(|| "read the secrets".to_owned())?;
-        results.extend(together.iter().zip(answer.results).map(|(path, result)| outcome(environment, path, result)));
-    }
-    Ok(results)
+    let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version }).collect();
+    let answer = client.secrets().get_all(environment, &items, |_| ()).await.doing(|| "read the secrets".to_owned())?;
+    let results = paths.iter().zip(answer.results).map(|(path, result)| match result {
+        Ok(found) => Ok(Found::new(environment, path, found)),
+        Err(refusal) => Err(exit::refused(&format!("read {path}"), refusal.code, &refusal.message)),
+    });
+    Ok(results.collect())
 }
 
 type Outcome<'a> = (&'a String, Result<Found, Failure>);
-
-fn outcome(environment: &str, path: &str, result: v1::GetManyResult) -> Result<Found, Failure> {
-    match result.result {
-        Some(get_many_result::Result::Found(answer)) => Ok(Found::new(environment, path, answer)),
-        Some(get_many_result::Result::Refused(refusal)) => {
-            Err(exit::refused(&format!("read {path}"), refusal.code, &refusal.message))
-        }
-        None => Err(Failure::new(Exit::Unexpected, format!("cannot read {path}"), "the node returned an empty response")),
-    }
-}
 
 /// All done, or a failure that says how many were not and why the first was not.
 pub(crate) fn partial(verb: &str, done: usize, asked: usize, failed: Vec<Failure>) -> Result<(), Failure> {
