@@ -3,6 +3,7 @@
 mod engine;
 mod filters;
 mod hook;
+mod prefetch;
 mod rendered;
 mod writer;
 
@@ -49,7 +50,15 @@ impl Body {
         Ok(Body::Jinja { name, text: text.to_owned() })
     }
 
+    fn certain_lookups(&self) -> Vec<&str> {
+        match self {
+            Body::Jinja { text, .. } => prefetch::certain_lookups(text),
+            Body::Value(text) => vec![text.as_str()],
+        }
+    }
+
     pub(crate) async fn render(&self, reader: &mut Reader, leases: &mut Leases) -> Result<Rendered, Failure> {
+        engine::load(reader, &self.certain_lookups()).await?;
         match self {
             Body::Jinja { name, text } => engine::render(name, text, reader, leases).await,
             Body::Value(text) => {
@@ -82,6 +91,8 @@ impl Template {
         reader: &mut Reader,
         leases: &mut Leases,
     ) -> Result<Vec<Rendered>, Failure> {
+        let lookups: Vec<&str> = group.iter().flat_map(|template| template.body.certain_lookups()).collect();
+        engine::load(reader, &lookups).await?;
         let mut rendered = Vec::new();
         for template in group {
             rendered.push(template.body.render(reader, leases).await?);

@@ -79,6 +79,16 @@ pub(super) async fn render(name: &str, text: &str, reader: &mut Reader, leases: 
     Err(Failure::usage(format!("cannot render {name}"), why, "read a whole folder with secrets(\"FOLDER\")"))
 }
 
+/// Reads the secrets of these `secret` calls together, before rendering.
+pub(super) async fn load(reader: &mut Reader, texts: &[&str]) -> Result<(), Failure> {
+    let mut ids = Vec::new();
+    for text in texts.iter().take(LOOKUPS_MAX) {
+        let reference = reference(reader, text).await?;
+        ids.push(reader.id_of(&reference)?);
+    }
+    reader.load(&ids).await
+}
+
 /// Renders once more with a probe for each null field. A different result proves nothing: the template took another branch.
 fn check_nulls(lookups: &Mutex<Lookups>, renders_the_same: impl Fn() -> bool) -> Result<(), Error> {
     let is_printed = Arc::<AtomicBool>::default();
