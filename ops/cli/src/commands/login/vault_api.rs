@@ -5,8 +5,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use proto_client::{Client, describe_failure};
+use proto_client::{Attempt, Client, describe_failure, with_retries};
+use proto_time::Backoff;
 use serde_json::Value;
+use tokio::sync::Mutex;
 use tonic::{
     body::Body,
     codegen::{
@@ -22,8 +24,8 @@ use crate::{
 };
 
 /// How often each node is tried.
-const ROUNDS: usize = 3;
-const PAUSE: Duration = Duration::from_millis(300);
+const ROUNDS: u32 = 3;
+const PAUSE: Backoff = Backoff::from_millis(300, 300);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// All but the unreserved characters of RFC 3986.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
@@ -52,24 +54,20 @@ impl VaultApi {
     /// Returns any response but that of an unavailable node.
     pub(super) async fn request(&self, target: &str, body: Option<Value>) -> Result<Response, Failure> {
         let body = body.map(|body| Bytes::from(body.to_string()));
-        let mut last_failure = "no node answered in time".to_owned();
-        let attempts = async {
-            for round in 0..ROUNDS {
-                if round > 0 {
-                    tokio::time::sleep(PAUSE).await;
-                }
-                for (address, node) in &self.nodes {
-                    let why = match exchange(node, address, target, body.clone()).await {
-                        Ok(response) if (502..=504).contains(&response.status) => response.errors(),
-                        Ok(response) => return Some(response),
-                        Err(why) => why,
-                    };
-                    last_failure = format!("{why} (node {address})");
-                }
+        let last_failure = Mutex::new("no node answered in time".to_owned());
+        let attempts = with_retries(ROUNDS, PAUSE, || async {
+            for (address, node) in &self.nodes {
+                let why = match exchange(node, address, target, body.clone()).await {
+                    Ok(response) if (502..=504).contains(&response.status) => response.errors(),
+                    Ok(response) => return Attempt::Final(Some(response)),
+                    Err(why) => why,
+                };
+                *last_failure.lock().await = format!("{why} (node {address})");
             }
-            None
-        };
+            Attempt::Transient(None, None)
+        });
         let response = tokio::time::timeout(self.timeout, attempts).await.ok().flatten();
+        let last_failure = last_failure.into_inner();
         let cause = if proto_client::is_unknown_ca(&last_failure) { Cause::UnknownCa } else { Cause::ClusterUnavailable };
         response.ok_or_else(|| Failure::new(Exit::Unavailable, "cannot log in", last_failure).caused_by(cause))
     }

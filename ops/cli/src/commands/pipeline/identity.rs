@@ -4,6 +4,8 @@ use std::{process::Command, time::Duration};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use clap::Args;
+use proto_client::{Attempt, with_retries};
+use proto_time::Backoff;
 use serde_json::{Map, Value, json};
 use zeroize::Zeroizing;
 
@@ -18,6 +20,7 @@ pub(super) const VARIABLE: &str = "HOLDFAST_ID_TOKEN";
 const AUDIENCE_DEFAULT: &str = "holdfast";
 const GITHUB_TIMEOUT: Duration = Duration::from_secs(30);
 const GITHUB_TRIES: u32 = 3;
+const GITHUB_BACKOFF: Backoff = Backoff::from_millis(1000, 2000);
 const WHAT: &str = "cannot get the job's identity token";
 
 /// Where the identity token comes from.
@@ -113,18 +116,15 @@ async fn from_github(url: &str, bearer: &str, audience: &str) -> Result<Zeroizin
     url.query_pairs_mut().append_pair("audience", audience);
     let client = crate::http_client::builder(GITHUB_TIMEOUT).build();
     let client = client.map_err(|error| failed(error.to_string()))?;
-    let mut tries = 0;
-    let body = loop {
-        tries += 1;
+    let attempt = || async {
         let ask = async { client.get(url.clone()).bearer_auth(bearer).send().await?.error_for_status()?.bytes().await };
         match ask.await {
-            Ok(body) => break body,
-            Err(error) if tries == GITHUB_TRIES || error.status().is_some_and(|status| status.is_client_error()) => {
-                return Err(failed(format!("the request to GitHub failed: {}", error.without_url())));
-            }
-            Err(_) => tokio::time::sleep(Duration::from_secs(tries.into())).await,
+            Err(error) if error.status().is_none_or(|status| !status.is_client_error()) => Attempt::Transient(Err(error), None),
+            outcome => Attempt::Final(outcome),
         }
     };
+    let body = with_retries(GITHUB_TRIES, GITHUB_BACKOFF, attempt).await;
+    let body = body.map_err(|error| failed(format!("the request to GitHub failed: {}", error.without_url())))?;
     let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
     let token = answer["value"].as_str().ok_or_else(|| failed("GitHub's response contains no token".to_owned()))?;
     Ok(Zeroizing::new(token.to_owned()))

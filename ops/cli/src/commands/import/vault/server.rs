@@ -4,13 +4,14 @@ use std::{error::Error, time::Duration};
 
 use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use proto_client::{Attempt, with_retries};
 use proto_time::Backoff;
 use serde_json::Value;
 
 use crate::exit::{Exit, Failure};
 
 /// How often one request is made; with the pauses between them that takes a quarter of a minute.
-const ATTEMPTS: usize = 10;
+const ATTEMPTS: u32 = 10;
 const RETRY: Backoff = Backoff::from_millis(50, 5000);
 
 /// What a path needs no code for.
@@ -80,23 +81,20 @@ pub(super) trait Server {
     /// Asks until there is an answer that stays, or it has taken too long.
     async fn ask(&self, address: &str, body: Option<&Value>) -> Result<Option<Value>, Trouble> {
         let body = body.map(|body| Bytes::from(body.to_string()));
-        let (mut attempts, mut backoff) = (0, RETRY);
-        loop {
-            attempts += 1;
+        let attempt = || async {
             let (code, why, wait) = match self.send(address, body.clone()).await {
                 Ok(reply) if !passes(reply.code) => {
                     let code = reply.code;
-                    return reply.read().map_err(|why| self.refused(code, why));
+                    return Attempt::Final(reply.read().map_err(|why| self.refused(code, why)));
                 }
                 Ok(reply) => (reply.code, reply.errors(), reply.retry_after),
                 Err(why) => (0, why, None),
             };
-            if attempts == ATTEMPTS {
-                // One request that fails each time holds up no others.
-                return Err(if code == 500 { Trouble::Refused(why) } else { Trouble::Over(self.silent(why)) });
-            }
-            tokio::time::sleep(wait.unwrap_or(backoff.next_delay()).min(RETRY.max())).await;
-        }
+            // One request that fails each time holds up no others.
+            let trouble = if code == 500 { Trouble::Refused(why) } else { Trouble::Over(self.silent(why)) };
+            Attempt::Transient(Err(trouble), wait)
+        };
+        with_retries(ATTEMPTS, RETRY, attempt).await
     }
 
     fn silent(&self, why: String) -> Failure {
