@@ -27,7 +27,7 @@ const BYTES_IN_FLIGHT_MAX: usize = 16 << 20;
 /// The server's limit for `List`.
 const PAGE_ENTRIES_MAX: u32 = 10_000;
 
-/// The result of [`Secrets::get_all`].
+/// The result of [`Secrets::read_all`].
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Values {
@@ -42,7 +42,7 @@ impl Secrets<'_> {
     ///
     /// # Errors
     /// When the cluster refuses a whole batch, or no node answers in time.
-    pub async fn get_all(
+    pub async fn read_all(
         &self,
         environment: &str,
         items: &[v1::GetManyItem],

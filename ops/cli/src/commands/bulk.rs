@@ -54,7 +54,7 @@ pub(super) async fn read(
     items: &[v1::GetManyItem],
 ) -> Result<Values, Failure> {
     let bar = session.out.progress(items.len() as u64, "reading");
-    let answer = client.secrets().get_all(environment, items, |count| bar.inc(count as u64)).await;
+    let answer = client.secrets().read_all(environment, items, |count| bar.inc(count as u64)).await;
     bar.finish_and_clear();
     let results = answer.doing(|| "read the secrets".to_owned())?.results;
     let values = items.iter().zip(results).map(|(item, result)| match result {

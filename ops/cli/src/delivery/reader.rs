@@ -235,7 +235,7 @@ async fn fetch_listing(client: &Client, folder: &Folder, interest: &mut Interest
 async fn fetch_values(client: &Client, ids: &[SecretId]) -> Result<Values, Failure> {
     let environment = &ids[0].environment;
     let items: Vec<_> = ids.iter().map(|id| v1::GetManyItem { path: id.path.clone(), version: id.version }).collect();
-    client.secrets().get_all(environment, &items, |_| ()).await.doing(|| format!("read the secrets of {environment}"))
+    client.secrets().read_all(environment, &items, |_| ()).await.doing(|| format!("read the secrets of {environment}"))
 }
 
 fn not_cached(what: &str) -> Failure {

@@ -156,7 +156,7 @@ async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failur
     let answer = run
         .client
         .secrets()
-        .get_all(&run.record.environment, &asked, |_| ())
+        .read_all(&run.record.environment, &asked, |_| ())
         .await
         .doing(|| "read the current values".to_owned())?;
     for (item, result) in items.iter_mut().zip(answer.results) {

@@ -218,7 +218,7 @@ async fn read(
     version: u64,
 ) -> Result<Vec<Result<Found, Failure>>, Failure> {
     let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version }).collect();
-    let answer = client.secrets().get_all(environment, &items, |_| ()).await.doing(|| "read the secrets".to_owned())?;
+    let answer = client.secrets().read_all(environment, &items, |_| ()).await.doing(|| "read the secrets".to_owned())?;
     let results = paths.iter().zip(answer.results).map(|(path, result)| match result {
         Ok(found) => Ok(Found::new(environment, path, found)),
         Err(refusal) => Err(exit::refused(&format!("read {path}"), refusal.code, &refusal.message)),

@@ -188,7 +188,7 @@ mod tests {
         assert!(matches!(refused, Trouble::Refused(why) if why == "1 error occurred: * no"));
         let silent = told(Vec::new()).read("a").await.unwrap_err();
         assert!(matches!(silent, Trouble::Over(failure) if failure.exit == Exit::Unavailable));
-        let broken = told(vec![(500, "{}"); ATTEMPTS]).read("a").await.unwrap_err();
+        let broken = told(vec![(500, "{}"); ATTEMPTS as usize]).read("a").await.unwrap_err();
         assert!(matches!(broken, Trouble::Refused(why) if why == "status 500"));
     }
 }
