@@ -1,0 +1,55 @@
+"""Commands on many secrets need few calls, and record each read once. The records of one call share its request id."""
+
+from collections import Counter
+
+from command_support import CommandCase
+
+
+class CallCounts(CommandCase):
+    def setUp(self):
+        super().setUp()
+        self.caller = self.token("$APP:*:read,list,create,update")
+        self.seen = set()
+
+    def fill(self, folder, count):
+        self.sh(f"holdfast import - --format dotenv --prefix {folder}", "".join(f"k{n}=v\n" for n in range(count)))
+
+    def observe(self, line, stdin="", code=0):
+        """The number of calls by operation, and the paths that were read."""
+        done = self.attempt(f"holdfast {line}", stdin, HOLDFAST_TOKEN=self.caller)
+        self.assertEqual(done.returncode, code, done.stderr)
+        records = [record for record in self.records("--actor $APP --limit 700") if record["seq"] not in self.seen]
+        self.seen.update(record["seq"] for record in records)
+        records = [record for record in records if record["operation"].startswith(("secret.", "policy.", "environment."))]
+        calls = Counter({record["request_id"]: record["operation"] for record in records}.values())
+        return calls, sorted(record["subject"] for record in records if record["operation"] == "secret.read")
+
+    def test_folders_are_read_and_compared_in_batches(self):
+        self.fill("a", 260)
+        self.fill("b", 20)
+        for line in "run --prefix a/ -- true", "export --prefix a/":
+            calls, read = self.observe(line)
+            self.assertEqual((calls, len(read)), ({"secret.list": 1, "secret.read": 2}, 260), line)
+        calls, read = self.observe("diff a/ b/")
+        self.assertEqual((calls, len(read)), ({"secret.list": 2, "policy.test": 3, "secret.read": 2}, 40))
+
+    def test_values_that_exceed_one_response_are_recorded_once(self):
+        self.put("a/0", "v" * 1_000_000)
+        self.sh("for n in {1..16}; do holdfast copy a/0 a/$n || exit; done")
+        self.write("t", "{{ secrets('a') | length }}")
+        self.sh("holdfast template t", HOLDFAST_TOKEN=self.caller)
+        self.assertEqual(len(self.records("--actor $APP --operation secret.read --outcome done")), 17)
+
+    def test_a_template_reads_together_what_it_certainly_uses(self):
+        self.fill("a", 4)
+        self.write("t", "{% set x = secret('$APP:a/k0') %}{% if not x %}{{ secret('a/k3') }}{% endif %}{{ secret('$APP:a/k1') }}")
+        self.assertEqual(self.observe("template t"), ({"environment.list": 1, "secret.read": 1}, ["a/k0", "a/k1"]))
+        self.write("t", "{{ secret('a/k0') or secret('a/k3') }}{{ secret('a/typo') }}")
+        self.assertEqual(self.observe("template t", code=3)[1], ["a/k0", "a/typo"])
+
+    def test_an_import_looks_up_only_its_own_names(self):
+        self.put("a/db/api-key", "old")
+        calls, _ = self.observe("import - --format dotenv --prefix a/", "NEW=1\n")
+        self.assertEqual(calls, {"policy.test": 1, "secret.search": 1, "secret.put": 1})
+        calls, read = self.observe("import - --format dotenv --prefix a/ --overwrite", "DB_API_KEY=new\n")
+        self.assertEqual((calls["secret.list"], read, self.sh("holdfast get a/db/api-key")), (0, ["a/db/api-key"], "new"))
