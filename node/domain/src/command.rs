@@ -220,6 +220,10 @@ pub enum Command {
         attempt: Attempt,
         command: Box<Command>,
     },
+    /// Several `Copy` or `Move` commands, all or nothing. It needs `FOLDERS_LEVEL`.
+    Transfer {
+        commands: Vec<Command>,
+    },
 }
 
 /// What the cluster asks of itself.

@@ -44,7 +44,7 @@ impl Ask {
     pub fn at(&self, times: Times) -> Context {
         let Times { log: stamp, clock, retention } = times;
         let Ask { credential, request, fingerprint, address, .. } = *self;
-        Context { stamp, clock, retention, credential, address, request, fingerprint, vault: None, attempt: Attempt::default() }
+        Context { clock, retention, credential, address, request, fingerprint, ..Context::at(stamp) }
     }
 }
 

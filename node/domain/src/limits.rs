@@ -171,6 +171,14 @@ pub const KNOWN_PRINCIPALS_MAX: usize = 10_000;
 pub const KNOWN_ADDRESSES_MAX: usize = 16;
 /// Secrets of one promotion.
 pub const PROMOTION_ITEMS_MAX: usize = 64;
+/// Secrets in one promotion that is part of a large copy.
+pub const LARGE_PROMOTION_ITEMS_MAX: usize = 1024;
+/// Bytes of its paths and field names: about what an ordinary promotion can reach.
+pub const LARGE_PROMOTION_BYTES_MAX: usize = 1 << 20;
+/// Secrets of a folder that is moved or copied.
+pub const TRANSFER_ITEMS_MAX: usize = 250_000;
+/// Those of them in one decision, so that each one that a route forwards has its own record.
+pub const TRANSFER_BATCH_MAX: usize = FORWARDED_RECORDS_MAX;
 /// Promotions remembered.
 pub const PROMOTIONS_MAX: usize = 256;
 /// Most that one principal has open.

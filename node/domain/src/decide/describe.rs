@@ -47,6 +47,7 @@ fn describe(command: &Command) -> (Operation, String, String) {
             Some((environment, item)) => secret(Operation::SecretTransact, environment, &item.path),
             None => system(Operation::SecretTransact, String::new()),
         },
+        C::Transfer { commands } => commands.first().map_or_else(|| system(Operation::SecretCopy, String::new()), describe),
         C::CatchUp => system(Operation::CatchUp, String::new()),
         C::ListEnvironments => system(Operation::EnvironmentList, String::new()),
         C::CreateEnvironment { name, .. } => (Operation::EnvironmentCreate, name.to_string(), String::new()),

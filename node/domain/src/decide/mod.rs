@@ -28,6 +28,7 @@ mod retries;
 mod rotation;
 mod secrets;
 mod transact;
+mod transfer;
 mod two_people;
 pub(crate) mod vault_actions;
 mod vault_settings;
@@ -84,6 +85,9 @@ pub struct Context {
     /// How the command relates to the client's request. It travels in [`Command::Attempt`].
     #[serde(skip)]
     pub attempt: Attempt,
+    /// For [`State::simulate`] only: promotions and changes of protected folders count as approved. No command can set it.
+    #[serde(skip)]
+    pub assumes_approval: bool,
 }
 
 impl Context {
@@ -101,6 +105,7 @@ impl Context {
             fingerprint: 0,
             vault: None,
             attempt: Attempt::default(),
+            assumes_approval: false,
         }
     }
 
@@ -225,6 +230,7 @@ fn decide_first(desk: &Desk<'_>, command: Command) -> Decided {
         Command::Move { environment, from, to, held } => desk.rename(environment, from, to, held.as_deref()),
         Command::Transact { environment, items } => desk.transact(environment, items),
         Command::TransactMany { parts } => desk.transact_many(parts),
+        Command::Transfer { commands } => desk.transfer(commands),
         Command::Conditional { expect, command } => desk.conditional(expect, *command),
         Command::List { environment, prefix } => desk.list(environment, prefix, Operation::SecretList),
         Command::Search { environment, prefix } => desk.list(environment, prefix, Operation::SecretSearch),

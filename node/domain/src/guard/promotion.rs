@@ -114,7 +114,7 @@ pub struct Promotion {
     pub from: EnvironmentName,
     /// Where they go.
     pub to: EnvironmentName,
-    /// Invariant: 1 to `limits::PROMOTION_ITEMS_MAX`, no target twice.
+    /// Invariant: 1 to `limits::LARGE_PROMOTION_ITEMS_MAX`, no target twice.
     pub items: Vec<PromotionItem>,
     /// Who asked for it.
     pub requested_by: PrincipalName,

@@ -79,12 +79,17 @@ impl State {
     /// The state that a decision with these events would lead to, apart from its receipt.
     pub(crate) fn after_events(&self, events: &[Event], stamp: Stamp, actor: &PrincipalName) -> Result<State, Rejection> {
         let mut after = self.clone();
+        after.fold_events(events, stamp, actor).map(|()| after)
+    }
+
+    /// As `after_events`, in place.
+    pub(crate) fn fold_events(&mut self, events: &[Event], stamp: Stamp, actor: &PrincipalName) -> Result<(), Rejection> {
         for (at, event) in (0..).zip(events) {
-            let (seq, stamp) = (Revision(after.revision.0 + 1), Stamp(stamp.0 + at));
-            after.fold(event, seq, stamp, Some(actor)).map_err(|what| Rejection::NodeFault(what.to_owned()))?;
-            (after.revision, after.stamp) = (seq, stamp);
+            let (seq, stamp) = (Revision(self.revision.0 + 1), Stamp(stamp.0 + at));
+            self.fold(event, seq, stamp, Some(actor)).map_err(|what| Rejection::NodeFault(what.to_owned()))?;
+            (self.revision, self.stamp) = (seq, stamp);
         }
-        Ok(after)
+        Ok(())
     }
 
     fn remember_receipt(&mut self, decision: &Decision) {

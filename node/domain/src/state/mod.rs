@@ -177,7 +177,7 @@ impl Environment {
     }
 
     /// What a move or a restore has taken away from this path.
-    pub(crate) fn earlier_at(&self, path: &SecretPath) -> impl Iterator<Item = &Left> {
+    pub fn earlier_at(&self, path: &SecretPath) -> impl Iterator<Item = &Left> {
         self.left.get(path).into_iter().chain(self.reserved.get(path))
     }
 }

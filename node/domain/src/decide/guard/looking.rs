@@ -49,6 +49,7 @@ pub(crate) fn looked_into(state: &State, command: &Command, rejection: &Rejectio
         }
         Command::Copy { environment, from, .. } | Command::Move { environment, from, .. } => one(environment, from, None),
         Command::Rollback { environment, path, to, .. } => one(environment, path, Some(*to)),
+        Command::Transfer { commands } => return commands.iter().flat_map(|each| looked_into(state, each, rejection)).collect(),
         Command::Area(command) => match &**command {
             AreaCommand::Changes(command) => return looked_into_by_change(state, command, rejection),
             _ => None,

@@ -8,18 +8,19 @@ use crate::event::{Cause, Event, PromotedFrom};
 use crate::guard::{AlertKind, GuardEvent, Promotion, PromotionItem, PromotionState, Severity};
 use crate::ids::EnvironmentName;
 use crate::limits;
-use crate::operation::Operation;
+use crate::operation::{FOLDERS_LEVEL, Operation};
 use crate::policy::Capability;
 use crate::quantity;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
 use crate::secret::AboutChange;
+use proto_record::codec;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Desk<'_> {
     pub(super) fn plan_promotion(&self, from: EnvironmentName, to: EnvironmentName, items: Vec<PromotionItem>) -> Decided {
-        check_shape(&from, &to, &items)?;
+        check_shape(&from, &to, &items, self.state.members.level())?;
         self.permit_promotion(&from, &to, &items)?;
         let items = self.as_told(&from, &to, items);
         self.check_own_plans(&from, &to, &items)?;
@@ -131,7 +132,9 @@ impl Desk<'_> {
     pub(super) fn apply_promotion(&self, id: u64, sealed: Vec<Sealed>) -> Decided {
         let plan = self.open_promotion(id)?.clone();
         self.permit_promotion(&plan.from, &plan.to, &plan.items)?;
-        self.check_approved(&plan)?;
+        if !self.context.assumes_approval {
+            self.check_approved(&plan)?;
+        }
         self.check_fresh(&plan.from, &plan.to, &plan.items)?;
         if sealed.len() != plan.writing().count() {
             return Err(Rejection::invalid("the number of values that the node encrypted does not match the promotion plan"));
@@ -287,13 +290,16 @@ impl crate::state::State {
     }
 }
 
-fn check_shape(from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
+fn check_shape(from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem], level: u32) -> Result<(), Rejection> {
     if from == to {
         return Err(Rejection::invalid(
             "a promotion needs two different environments: within one environment, copy the secret instead",
         ));
     }
-    if items.is_empty() || items.len() > limits::PROMOTION_ITEMS_MAX {
+    let may_be_large = level >= FOLDERS_LEVEL
+        && items.len() <= limits::LARGE_PROMOTION_ITEMS_MAX
+        && codec::encoded_bytes(&items) <= limits::LARGE_PROMOTION_BYTES_MAX;
+    if items.is_empty() || (items.len() > limits::PROMOTION_ITEMS_MAX && !may_be_large) {
         return Err(Rejection::invalid(format!("a promotion must include 1 to {} secrets", limits::PROMOTION_ITEMS_MAX)));
     }
     let mut targets = BTreeSet::new();

@@ -30,7 +30,7 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &mut Vec<Event>)
         return Ok(());
     }
     mounts::check(desk, events)?;
-    if events.iter().any(is_approved) {
+    if desk.context.assumes_approval || events.iter().any(is_approved) {
         return Ok(());
     }
     let mut check = Check { desk, records: Vec::new(), bypassed: None };

@@ -90,7 +90,7 @@ impl<'a> ReadBudget<'a> {
     }
 
     /// The records of what was taken.
-    fn records(self) -> impl Iterator<Item = Event> {
+    pub(in crate::decide) fn records(self) -> impl Iterator<Item = Event> {
         let rate = self.rate.filter(|(measure, begins, reads)| *reads > 0 && measure.minute != (*begins, *reads));
         let reads = rate.map(|(measure, begins, reads)| ProtectionEvent::ReadsCounted {
             subject: measure_path(measure.id),
