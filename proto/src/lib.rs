@@ -8,6 +8,7 @@ pub mod edits;
 mod redacted;
 mod timeline;
 pub mod tls;
+mod transfers;
 mod unary;
 mod warnings;
 

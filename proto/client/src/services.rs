@@ -22,6 +22,7 @@ mod rotation;
 mod scan;
 mod ssh;
 mod stores;
+mod transfers;
 mod transit;
 
 pub use access_inventory::AccessInventory;
@@ -46,6 +47,7 @@ pub use rotation::{Connections, Rotations, Schedules};
 pub use scan::Scan;
 pub use ssh::Ssh;
 pub use stores::{Routes, Stores};
+pub use transfers::Transfers;
 pub use transit::Transit;
 
 use proto::v1::{

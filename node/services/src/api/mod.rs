@@ -33,6 +33,7 @@ pub mod seal;
 pub mod secrets;
 pub(crate) mod simulation;
 pub(crate) mod snapshots;
+mod transfers;
 pub mod transit;
 pub mod value_rules;
 pub mod warnings;
@@ -105,6 +106,7 @@ fn of_areas(door: &Arc<ServiceContext>) -> Routes {
         audit_server::AuditServer: audit::AuditService,
         alerts_server::AlertsServer: alerts::AlertsService,
         promotions_server::PromotionsServer: promotions::PromotionsService,
+        transfers_server::TransfersServer: transfers::TransfersService,
         changes_server::ChangesServer: changes::ChangesService,
         value_rules_server::ValueRulesServer: value_rules::ValueRulesService,
         connections_server::ConnectionsServer: rotation::ConnectionsService,

@@ -155,7 +155,7 @@ impl ServiceContext {
     }
 
     /// Opens both values in memory and says how they differ.
-    async fn compare(
+    pub(super) async fn compare(
         &self,
         view: &View,
         (from, source): (&EnvironmentName, SecretPath),
@@ -190,7 +190,7 @@ impl ServiceContext {
         Ok(guard(GuardCommand::ApplyPromotion { id, sealed }))
     }
 
-    async fn reseal(&self, view: &View, plan: &Promotion) -> Result<Vec<node_domain::sealed::Sealed>, Rejection> {
+    pub(super) async fn reseal(&self, view: &View, plan: &Promotion) -> Result<Vec<node_domain::sealed::Sealed>, Rejection> {
         let target = view.state.environment(&plan.to)?;
         let mut sealed = Vec::new();
         for item in plan.writing() {
@@ -213,7 +213,7 @@ fn newest(home: &Environment, path: &SecretPath) -> Result<(node_domain::ids::Se
 }
 
 /// Nothing is opened for whoever may not promote it and read it where it comes from, nor looked for.
-fn may_promote(
+pub(super) fn may_promote(
     view: &View,
     caller: &Caller,
     (from, source): (&EnvironmentName, &SecretPath),

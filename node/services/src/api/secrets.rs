@@ -36,7 +36,7 @@ type Reads = Pin<Box<dyn Stream<Item = Reply<v1::GetStreamResponse>> + Send>>;
 pub struct SecretsService(pub Arc<ServiceContext>);
 
 /// The version that was added, and what becomes of it.
-fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply<v1::PutResponse> {
+pub(super) fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply<v1::PutResponse> {
     let Answer::Written { version, expires } = done.answer else {
         return Err(Refused::failed_precondition("this request id was used for another request"));
     };
@@ -70,7 +70,7 @@ fn transacted(done: &Done, message: &v1::TransactRequest, versions: Vec<u64>) ->
     v1::TransactResponse { versions, index: done.index, warnings }
 }
 
-fn versions(done: &Done) -> Vec<u64> {
+pub(super) fn versions(done: &Done) -> Vec<u64> {
     match &done.answer {
         Answer::Versions(versions) => versions.clone(),
         Answer::Written { version, .. } => vec![*version],

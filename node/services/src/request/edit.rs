@@ -82,16 +82,15 @@ impl Edit {
         report.map_err(|error| Refused::fault("describing an edit", &error))
     }
 
-    /// Why an edit with this report is not applied.
-    fn why_held(&self, report: &v1::EditReport) -> Option<&'static str> {
-        let is_unconfirmed =
-            self.options.require_confirmation && !report.risks.is_empty() && self.options.confirmation != report.confirmation;
-        self.options.dry_run.then_some(DRY_RUN).or(is_unconfirmed.then_some(UNCONFIRMED))
-    }
-
     fn finish(&self, report: v1::EditReport, applied: bool) {
         *self.outcome.lock() = Some(EditOutcome::Reported(Box::new(v1::EditReport { applied, ..report })));
     }
+}
+
+/// Why an edit with this report is not applied.
+pub(crate) fn why_held(options: &v1::EditOptions, report: &v1::EditReport) -> Option<&'static str> {
+    let is_unconfirmed = options.require_confirmation && !report.risks.is_empty() && options.confirmation != report.confirmation;
+    options.dry_run.then_some(DRY_RUN).or(is_unconfirmed.then_some(UNCONFIRMED))
 }
 
 impl ServiceContext {
@@ -135,7 +134,7 @@ impl ServiceContext {
                 Err(_) => return self.apply_edit(edit, caller, asked, command, (&before, None)).await,
             };
             let report = edit.report(caller, &before, &preview.view).await?;
-            let Some(why) = edit.why_held(&report) else {
+            let Some(why) = why_held(&edit.options, &report) else {
                 return self.apply_edit(edit, caller, asked, command, (&before, Some(report))).await;
             };
             let recorded = self.decided(caller, asked, Err(Rejection::invalid(why))).await?;

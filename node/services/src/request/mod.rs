@@ -21,6 +21,7 @@ mod warnings;
 pub use call::{Call, Reply};
 pub use caller::{Asked, Caller, OneAddress, Oversized, Shown};
 pub use context::{Done, ServiceContext};
+pub(crate) use edit::why_held;
 pub use edit::{Describe, Edit, EditOutcome, Transition};
 pub use grpc::{gated, served, sized};
 pub use retries::TRIES;

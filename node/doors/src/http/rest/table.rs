@@ -91,6 +91,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     post("/environments/{environment}/wrap/{*path}", "Wrapping.WrapSecret"),
     post("/environments/{environment}/copy", "Secrets.Copy"),
     post("/environments/{environment}/move", "Secrets.Move"),
+    post("/environments/{environment}/transfer", "Transfers.Apply"),
     post("/environments/{environment}/read", "Secrets.GetMany"),
     post("/environments/{environment}/transactions", "Secrets.Transact"),
     post("/transactions", "Secrets.TransactMany"),

@@ -1,0 +1,146 @@
+//! The service that moves and copies secrets and folders.
+//!
+//! `plan` selects the secrets. `runner` then issues the same commands twice: on a copy of the state, and, if none is refused there, to the
+//! leader. In between, `effects` compares the two states for the report.
+
+mod effects;
+mod plan;
+mod runner;
+
+use super::rotation::warnings;
+use super::secrets::{versions, written};
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served, why_held};
+use node_core::status::Refused;
+use node_domain::operation::Operation;
+use node_domain::{Rejection, limits};
+use plan::Plan;
+use proto::v1;
+use runner::Runner;
+use std::sync::Arc;
+
+pub(crate) struct TransfersService(pub(crate) Arc<ServiceContext>);
+
+served! {
+    transfers_server::Transfers for TransfersService {
+        apply(v1::TransferRequest) -> v1::TransferResponse;
+    }
+}
+
+impl TransfersService {
+    async fn apply(&self, call: Call<v1::TransferRequest>) -> Reply<v1::TransferResponse> {
+        let operation = match &call.message {
+            message if message.is_move => Operation::SecretMove,
+            message if message.is_promotion() => Operation::PromotionPlan,
+            _ => Operation::SecretCopy,
+        };
+        let (caller, message) = self.0.receive_change(call, operation);
+        let transfer = Transfer { services: &self.0, caller: &caller, message: &message };
+        let rejection = match transfer.run().await {
+            Ok(response) => return Ok(response),
+            Err(Stop::Recorded(refused)) => return Err(refused),
+            Err(Stop::Unrecorded(rejection)) => *rejection,
+        };
+        // The leader accepts a refusal only if it has a receipt for this request.
+        let done = self.0.submit(&transfer.with_new_deadline(), &message, Err(rejection)).await?;
+        if !message.is_direct() {
+            caller.warn("an earlier attempt has already done this, so the secrets are not listed");
+        }
+        let report = Some(v1::EditReport { applied: true, ..Default::default() });
+        Ok(v1::TransferResponse { report, written: transfer.written(Some(&done))?, ..Default::default() })
+    }
+}
+
+/// Why a transfer fails, and whether the leader has been asked to record that.
+enum Stop {
+    Recorded(Refused),
+    Unrecorded(Box<Rejection>),
+}
+
+impl From<Refused> for Stop {
+    fn from(refused: Refused) -> Stop {
+        Stop::Recorded(refused)
+    }
+}
+
+impl From<Rejection> for Stop {
+    fn from(rejection: Rejection) -> Stop {
+        Stop::Unrecorded(Box::new(rejection))
+    }
+}
+
+/// One call.
+#[derive(Clone, Copy)]
+struct Transfer<'a> {
+    services: &'a ServiceContext,
+    caller: &'a Caller,
+    message: &'a v1::TransferRequest,
+}
+
+impl Transfer<'_> {
+    async fn run(&self) -> Result<v1::TransferResponse, Stop> {
+        let Transfer { services, caller, message } = *self;
+        let plan = Arc::new(self.plan().await?);
+        let mut report = self.preview(&plan).await?;
+        let mut response = plan.response();
+        if let Some(why) = message.options.as_ref().and_then(|options| why_held(options, &report)) {
+            self.record_inspections(&plan).await?;
+            let recorded = services.decided(&self.with_new_deadline(), message, Err(Rejection::invalid(why))).await?;
+            return match recorded {
+                Err(rejection) if rejection != Rejection::invalid(why) => Err(services.refusal(caller, rejection).into()),
+                _ => Ok(v1::TransferResponse { report: Some(report), ..response }),
+            };
+        }
+        let mut runner = Runner::real(*self, &plan);
+        response.awaiting_approval = runner.run().await?;
+        report.applied = response.awaiting_approval.is_empty();
+        for item in plan.items.iter().filter(|item| report.applied && item.to_version > 0) {
+            if let Some(warning) = warnings::of_write(&runner.view.state, &plan.to, item.to.as_str()) {
+                caller.warn(warning);
+            }
+        }
+        Ok(v1::TransferResponse { report: Some(report), written: self.written(runner.last.as_ref())?, ..response })
+    }
+
+    async fn preview(&self, plan: &Arc<Plan>) -> Result<v1::EditReport, Stop> {
+        let mut runner = Runner::simulated(*self, plan);
+        if let Err(stop) = runner.run().await {
+            if matches!(&stop, Stop::Unrecorded(rejection) if matches!(**rejection, Rejection::AgainstRule { .. })) {
+                self.record_inspections(plan).await?;
+            }
+            return Err(stop);
+        }
+        let (caller, message, plan, after) = (self.caller.clone(), self.message.clone(), plan.clone(), runner.view);
+        let report = tokio::task::spawn_blocking(move || effects::report(&caller, &message, &plan, &after.state)).await;
+        let report = report.map_err(|error| Refused::fault("describing a transfer", &error))?;
+        report.map_err(Stop::from)
+    }
+
+    /// The caller with their own request id, after work that may have taken longer than a call may wait for the leader.
+    fn with_new_deadline(&self) -> Caller {
+        Caller { deadline: self.caller.deadline.max(self.caller.again().deadline), ..self.caller.clone() }
+    }
+
+    fn written(&self, done: Option<&Done>) -> Reply<Option<v1::PutResponse>> {
+        let Some(done) = done.filter(|_| self.message.is_direct()) else { return Ok(None) };
+        if !self.message.is_move {
+            return written(self.caller, done, &self.message.environment, &self.message.to).map(Some);
+        }
+        let version = versions(done).first().copied().unwrap_or(0);
+        Ok(Some(v1::PutResponse { version, index: done.index, ..Default::default() }))
+    }
+}
+
+impl Asked for v1::TransferRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        &self.from
+    }
+
+    /// The size of a folder is not known yet.
+    fn weight(&self) -> usize {
+        if self.is_of_folder() { limits::TRANSACTION_ITEMS_MAX } else { 1 }
+    }
+}

@@ -1,0 +1,302 @@
+//! Reports what starts or stops applying to secrets at their new paths. Of what the caller may not see, only the kind is given.
+
+use super::plan::Plan;
+use crate::request::Caller;
+use node_domain::areas::stores::{route_path, store_path};
+use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::policy::{Asking, Capability, Policy, Rule};
+use node_domain::rotation::When;
+use node_domain::secret::Secret;
+use node_domain::{Rejection, State};
+use proto::v1;
+use std::collections::BTreeMap;
+
+/// Comparisons of a policy rule with a secret in one report: about a second.
+const COMPARISONS_MAX: usize = 20_000_000;
+/// Changes in one report, and as many risks.
+const LINES_MAX: usize = 100;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Deny,
+    Pin,
+    Schedule,
+    Route,
+    StoreLogin,
+    /// With its number of approvals.
+    Protection(u32),
+    ValueRule,
+    ConditionalAllow,
+    Allow,
+    Versions,
+}
+
+impl Kind {
+    /// Its field in the report, and its label for a caller who may not see it.
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Kind::Deny => ("policies", "a deny rule"),
+            Kind::ConditionalAllow | Kind::Allow => ("policies", "an allow rule"),
+            Kind::Pin => ("schedules", "a rotation pin (--never)"),
+            Kind::Schedule => ("schedules", "a rotation schedule"),
+            Kind::Route => ("routes", "a route to a store"),
+            Kind::StoreLogin => ("stores", "the credential setting of a store"),
+            Kind::Protection(_) => ("protection", "the protection of a folder"),
+            Kind::ValueRule => ("value_rules", "a value rule"),
+            Kind::Versions => ("versions", "a reference that pins a version"),
+        }
+    }
+
+    /// Whether nothing is lost if this takes the place of `other`.
+    fn replaces(self, other: Kind) -> bool {
+        match (self, other) {
+            (Kind::Protection(new), Kind::Protection(old)) => new >= old,
+            _ => self == other && matches!(self, Kind::Pin | Kind::Schedule),
+        }
+    }
+}
+
+/// Something that applies to a secret because of its path.
+#[derive(PartialEq, Eq)]
+struct Control {
+    kind: Kind,
+    name: String,
+    is_visible: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Change {
+    Stops,
+    Starts,
+    /// A risk, as the words between the control and the secrets.
+    Other(&'static str),
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Effect {
+    kind: Kind,
+    label: String,
+    change: Change,
+    is_risk: bool,
+}
+
+struct Comparison<'a> {
+    message: &'a v1::TransferRequest,
+    plan: &'a Plan,
+    asking: Asking<'a>,
+    /// For each effect, a bit set of the affected items. Hidden controls share a label, and must not count a secret twice.
+    effects: BTreeMap<Effect, BTreeMap<usize, u64>>,
+}
+
+pub(super) fn report(
+    caller: &Caller,
+    message: &v1::TransferRequest,
+    plan: &Plan,
+    after: &State,
+) -> Result<v1::EditReport, Rejection> {
+    let asking = caller.asking(&plan.view, caller.token(&plan.view)?);
+    let mut comparison = Comparison { message, plan, asking, effects: BTreeMap::new() };
+    for (at, item) in plan.items.iter().enumerate() {
+        if let (Some(old), Some(new)) = (plan.source(item), after.environment(&plan.to)?.secrets.get(&item.to)) {
+            comparison.compare_controls(at, old, new, after);
+            if message.is_move {
+                comparison.add_leftovers(at, old, new)?;
+            }
+        }
+    }
+    let mut is_complete = comparison.compare_policies();
+    let mut report = v1::EditReport {
+        kind: if message.is_of_folder() { "folder" } else { "secret" }.to_owned(),
+        name: format!("{}:{}", plan.from, message.from),
+        action: if message.is_move { "move" } else { "copy" }.to_owned(),
+        ..Default::default()
+    };
+    for (effect, items) in &comparison.effects {
+        let text = comparison.sentence(effect, items);
+        let label_if = |change: Change| Vec::from_iter((effect.change == change).then(|| effect.label.clone()));
+        if effect.is_risk {
+            report.risks.push(text);
+        } else {
+            let field = effect.kind.words().0.to_owned();
+            report.changes.push(v1::FieldChange {
+                field,
+                removed: label_if(Change::Stops),
+                added: label_if(Change::Starts),
+                text,
+            });
+        }
+    }
+    is_complete &= report.risks.len().max(report.changes.len()) <= LINES_MAX;
+    report.changes.truncate(LINES_MAX);
+    report.risks.truncate(LINES_MAX);
+    report.risks.extend((!is_complete).then(|| "too many rules are affected to list them all".to_owned()));
+    if !report.risks.is_empty() {
+        let confirmed = format!("{:?}", (&report.action, &report.name, &plan.to, &message.to, &report.risks));
+        report.confirmation = blake3::hash(confirmed.as_bytes()).to_hex()[..16].to_owned();
+    }
+    Ok(report)
+}
+
+impl Comparison<'_> {
+    fn compare_controls(&mut self, at: usize, old: &Secret, new: &Secret, after: &State) {
+        let (plan, is_move) = (self.plan, self.message.is_move);
+        let (was, now) = (self.controls(&plan.view.state, &plan.from, old), self.controls(after, &plan.to, new));
+        let is_shared = |control: &Control| was.contains(control) && now.contains(control);
+        let has = |controls: &[Control], kind: Kind| controls.iter().any(|control| control.kind.replaces(kind));
+        // The source of a copy keeps its controls. A lost pin still matters if the copy will be rotated.
+        for control in was.iter().filter(|control| !is_shared(control)) {
+            if is_move || (control.kind == Kind::Pin && has(&now, Kind::Schedule)) {
+                self.add(control, Change::Stops, !has(&now, control.kind), &[at]);
+            }
+        }
+        for control in now.iter().filter(|control| plan.from != plan.to || !is_shared(control)) {
+            let is_risk = is_move && matches!(control.kind, Kind::Schedule | Kind::Route) && !has(&was, control.kind);
+            self.add(control, Change::Starts, is_risk, &[at]);
+        }
+    }
+
+    /// What a move means for those who use a copy in a store, or the secret that had the new path before.
+    fn add_leftovers(&mut self, at: usize, old: &Secret, new: &Secret) -> Result<(), Rejection> {
+        let plan = self.plan;
+        let home = plan.view.state.areas().stores.of(&plan.from);
+        for route in home.stores.keys().filter_map(|store| home.push_route(store, old)) {
+            let verb = if route.removes_copy_of(None) { "deletes the old copies of" } else { "stops updating the old copies of" };
+            let control = self.route(&plan.from, route.name.as_str());
+            self.add(&control, Change::Other(verb), true, &[at]);
+        }
+        let oldest = new.versions.first().map_or(0, |version| version.number);
+        if plan.view.state.environment(&plan.to)?.earlier_at(&new.path).any(|left| left.secret != new.id && left.newest >= oldest)
+        {
+            let control = Control { kind: Kind::Versions, name: String::new(), is_visible: false };
+            self.add(&control, Change::Other("of an earlier secret at the new path gets another value from"), true, &[at]);
+        }
+        Ok(())
+    }
+
+    fn controls(&self, state: &State, environment: &EnvironmentName, secret: &Secret) -> Vec<Control> {
+        let governs = |subject: &str| self.may(Capability::Governance, Some(environment), subject);
+        let mut controls = Vec::new();
+        if let Some(schedule) = state.rotation().of(environment).schedule(secret) {
+            let (target, is_visible) = (&schedule.target, governs(schedule.target.prefix()));
+            if schedule.when == When::Never {
+                controls.push(Control { kind: Kind::Pin, name: format!("the rotation pin of {target} (--never)"), is_visible });
+            } else if state.active_schedule(environment, secret).is_some() {
+                controls.push(Control { kind: Kind::Schedule, name: format!("the rotation schedule of {target}"), is_visible });
+            }
+        }
+        let home = state.areas().stores.of(environment);
+        for store in home.stores.values() {
+            controls.extend(home.push_route(&store.name, secret).map(|route| self.route(environment, route.name.as_str())));
+            if store.credential.as_ref() == Some(&secret.path) {
+                let name = format!("the credential setting of the store {}", store.name);
+                controls.push(Control { kind: Kind::StoreLogin, name, is_visible: governs(&store_path(store.name.as_str())) });
+            }
+        }
+        for rule in state.areas().changes.covering(environment, &secret.path) {
+            let (name, is_visible) =
+                (format!("the protection of {}", rule.place()), state.may_see_change_rule(&self.asking, rule));
+            controls.push(Control { kind: Kind::Protection(rule.approvals), name, is_visible });
+        }
+        for rule in state.guard().rules.about(environment, &secret.path, secret.about.kind).filter(|rule| rule.path.is_some()) {
+            let is_visible = self.may(Capability::Governance, None, "");
+            controls.push(Control { kind: Kind::ValueRule, name: format!("the value rule {}", rule.name), is_visible });
+        }
+        controls
+    }
+
+    fn route(&self, environment: &EnvironmentName, name: &str) -> Control {
+        let is_visible = self.may(Capability::Governance, Some(environment), &route_path(name));
+        Control { kind: Kind::Route, name: format!("the route {name}"), is_visible }
+    }
+
+    /// Returns `false` if there are too many rules. Deny rules come first.
+    fn compare_policies(&mut self) -> bool {
+        let (plan, message) = (self.plan, self.message);
+        let sides = [(&plan.from, message.from.as_str()), (&plan.to, message.to.as_str())];
+        let may_differ = |rule: &Rule| {
+            sides.iter().any(|(environment, path)| is_in(rule, environment) && rule.path.matches_some_under(path))
+                && !sides.iter().all(|(environment, path)| is_in(rule, environment) && rule.path.matches_all_under(path))
+                // It is no news that another environment has other users.
+                && (!message.is_promotion() || (rule.deny && !rule.path.matches_all_under("")))
+        };
+        let mut rules: Vec<(&Policy, &Rule)> = Vec::new();
+        for policy in plan.view.state.policies().map(|policy| &**policy.for_display()) {
+            rules.extend(policy.rules.iter().filter(|rule| may_differ(rule)).map(|rule| (policy, rule)));
+        }
+        rules.sort_by_key(|(_, rule)| !rule.deny);
+        let mut comparisons = 0;
+        for (policy, rule) in rules {
+            comparisons += plan.items.len() * policy.rules.len();
+            self.compare_rule(policy, rule);
+            if comparisons > COMPARISONS_MAX {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn compare_rule(&mut self, policy: &Policy, rule: &Rule) {
+        let (plan, is_move) = (self.plan, self.message.is_move);
+        // Nothing changes where the policy says the same about both paths.
+        let is_covered = |environment: &EnvironmentName, path: &SecretPath| {
+            policy.rules.iter().any(|other| {
+                (other.deny, &other.conditions) == (rule.deny, &rule.conditions)
+                    && other.capabilities.covers(rule.capabilities)
+                    && applies(other, environment, path)
+            })
+        };
+        let (mut stopped, mut started) = (Vec::new(), Vec::new());
+        for (at, item) in plan.items.iter().enumerate() {
+            stopped.extend((applies(rule, &plan.from, &item.from) && !is_covered(&plan.to, &item.to)).then_some(at));
+            started.extend((applies(rule, &plan.to, &item.to) && !is_covered(&plan.from, &item.from)).then_some(at));
+        }
+        let kind = match (rule.deny, rule.conditions.is_empty()) {
+            (true, _) => Kind::Deny,
+            (false, true) => Kind::Allow,
+            (false, false) => Kind::ConditionalAllow,
+        };
+        let name = format!("the {} rule for {} of the policy {}", rule.effect(), rule.path, policy.name);
+        let is_visible = self.may(Capability::Policies, None, policy.name.as_str()) || self.may(Capability::Audit, None, "");
+        let control = Control { kind, name, is_visible };
+        if is_move || (rule.deny && rule.capabilities.has(Capability::Read)) {
+            self.add(&control, Change::Stops, kind != Kind::Allow, &stopped);
+        }
+        self.add(&control, Change::Starts, false, &started);
+    }
+
+    fn add(&mut self, control: &Control, change: Change, is_risk: bool, items: &[usize]) {
+        if items.is_empty() {
+            return;
+        }
+        let label = if control.is_visible { control.name.clone() } else { control.kind.words().1.to_owned() };
+        let bits = self.effects.entry(Effect { kind: control.kind, label, change, is_risk }).or_default();
+        for at in items {
+            *bits.entry(at / 64).or_default() |= 1_u64 << (at % 64);
+        }
+    }
+
+    fn sentence(&self, effect: &Effect, items: &BTreeMap<usize, u64>) -> String {
+        let verb = match effect.change {
+            Change::Stops if self.message.is_move => "stops applying to",
+            Change::Stops => "does not apply to",
+            Change::Starts => "starts applying to",
+            Change::Other(verb) => verb,
+        };
+        let first = items.first_key_value().map_or(0, |(word, bits)| word * 64 + bits.trailing_zeros() as usize);
+        let count: u32 = items.values().map(|bits| bits.count_ones()).sum();
+        let others = if count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+        format!("{} {verb} {}{others}", effect.label, self.plan.items[first].to)
+    }
+
+    fn may(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
+        self.plan.view.state.judge(&self.asking, capability, environment, subject).is_allowed()
+    }
+}
+
+fn is_in(rule: &Rule, environment: &EnvironmentName) -> bool {
+    rule.environment.as_ref().is_none_or(|own| own == environment)
+}
+
+fn applies(rule: &Rule, environment: &EnvironmentName, path: &SecretPath) -> bool {
+    is_in(rule, environment) && rule.path.matches(path.as_str())
+}

@@ -1,0 +1,200 @@
+//! Issues the commands of a plan. The simulation and the real run share this code, so that they cannot disagree.
+
+use super::plan::{Item, Plan};
+use super::{Stop, Transfer};
+use crate::api::promotions::may_promote;
+use crate::request::Done;
+use node_core::engine::View;
+use node_core::status::Refused;
+use node_domain::guard::{GuardCommand, Promotion, PromotionItem};
+use node_domain::operation::{FOLDERS_LEVEL, Operation};
+use node_domain::{Command, Context, Rejection, limits};
+use proto::v1;
+use std::sync::Arc;
+
+pub(super) struct Runner<'a> {
+    transfer: Transfer<'a>,
+    plan: &'a Plan,
+    is_simulated: bool,
+    /// The state after the commands so far.
+    pub(super) view: Arc<View>,
+    /// The outcome of the last committed move or copy.
+    pub(super) last: Option<Done>,
+    finished_items: usize,
+}
+
+impl<'a> Runner<'a> {
+    pub(super) fn real(transfer: Transfer<'a>, plan: &'a Plan) -> Runner<'a> {
+        Runner { transfer, plan, is_simulated: false, view: plan.view.clone(), last: None, finished_items: 0 }
+    }
+
+    pub(super) fn simulated(transfer: Transfer<'a>, plan: &'a Plan) -> Runner<'a> {
+        Runner { is_simulated: true, ..Runner::real(transfer, plan) }
+    }
+
+    /// Returns the promotions that still need approval. If there are any, nothing was copied.
+    pub(super) async fn run(&mut self) -> Result<Vec<u64>, Stop> {
+        let is_promotion = self.transfer.message.is_promotion();
+        let outcome = if is_promotion { self.promote().await } else { self.copy_or_move().await.map(|()| Vec::new()) };
+        match outcome {
+            Err(Stop::Recorded(refused @ (Refused::Rejected(_) | Refused::Final { .. }))) if self.finished_items > 0 => {
+                let progress = format!("{} of {} secrets are done", self.finished_items, self.plan.items.len());
+                Err(Refused::Plain(refused.code(), format!("{refused}. {progress}: repeat the request for the rest")).into())
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn copy_or_move(&mut self) -> Result<(), Stop> {
+        let (transfer, plan) = (self.transfer, self.plan);
+        for batch in batches(&plan.items, if self.has_folders_level() { limits::TRANSFER_BATCH_MAX } else { 1 }) {
+            if self.is_simulated {
+                let command = transfer.command(batch).await?;
+                self.simulate(command).await?;
+                continue;
+            }
+            // Only the last batch leaves a receipt for the request, so a retry continues with the rest.
+            let is_last = self.finished_items + batch.len() == plan.items.len();
+            let caller = if is_last { transfer.with_new_deadline() } else { transfer.caller.again() };
+            let done = transfer.services.submit_checked(&caller, transfer.message, || transfer.command(batch)).await?;
+            self.view = done.view.clone();
+            self.last = Some(done);
+            self.finished_items += batch.len();
+        }
+        Ok(())
+    }
+
+    async fn promote(&mut self) -> Result<Vec<u64>, Stop> {
+        let plan = self.plan;
+        // A large copy leaves half of the caller's quota of open promotions for other work.
+        let most = if self.has_folders_level() { limits::LARGE_PROMOTION_ITEMS_MAX } else { limits::PROMOTION_ITEMS_MAX };
+        let size = plan.items.len().div_ceil(limits::OWN_PROMOTIONS_MAX / 2).clamp(limits::PROMOTION_ITEMS_MAX, most);
+        let mut waiting = Vec::new();
+        if plan.needs_approval() {
+            for batch in batches(&plan.items, size) {
+                let promotion = self.request_promotion(batch).await?;
+                let state = &self.view.state;
+                if state.approvals(&promotion, state.stamp()).counting.len() < state.approvals_needed(&promotion) as usize {
+                    waiting.push(promotion.id);
+                }
+            }
+        }
+        if self.is_simulated || waiting.is_empty() {
+            for batch in batches(&plan.items, size) {
+                let promotion = self.request_promotion(batch).await?;
+                let sealed = self.transfer.services.reseal(&self.view, &promotion).await?;
+                self.issue(Operation::PromotionApply, GuardCommand::ApplyPromotion { id: promotion.id, sealed }).await?;
+                self.finished_items += batch.len();
+            }
+        }
+        Ok(waiting)
+    }
+
+    /// Finds the promotion that an earlier call has left open, or creates it.
+    async fn request_promotion(&mut self, batch: &[Item]) -> Result<Arc<Promotion>, Stop> {
+        let (Transfer { services, caller, .. }, plan) = (self.transfer, self.plan);
+        for item in batch {
+            may_promote(&plan.view, caller, (&plan.from, &item.from), (&plan.to, &item.to))?;
+        }
+        if let Some(open) = self.open_promotion(batch) {
+            return Ok(open);
+        }
+        let mut items = Vec::with_capacity(batch.len());
+        for item in batch {
+            let compared = services.compare(&plan.view, (&plan.from, item.from.clone()), (&plan.to, item.to.clone())).await?;
+            // A target that the caller may not list is a conflict.
+            items.push(PromotionItem { to_version: item.to_version, ..compared });
+        }
+        let command = GuardCommand::PlanPromotion { from: plan.from.clone(), to: plan.to.clone(), items };
+        self.issue(Operation::PromotionPlan, command).await?;
+        self.open_promotion(batch).ok_or_else(|| Refused::failed_precondition("another request has closed the promotion").into())
+    }
+
+    fn open_promotion(&self, batch: &[Item]) -> Option<Arc<Promotion>> {
+        let (state, plan) = (&self.view.state, self.plan);
+        let is_same = |(planned, item): (&PromotionItem, &Item)| {
+            (&planned.from, &planned.to, planned.to_version) == (&item.from, &item.to, item.to_version)
+                && plan.source(item).is_some_and(|source| source.newest == planned.from_version)
+        };
+        let found = state.guard().promotions.plans().find(|open| {
+            open.is_open(state.stamp())
+                && (&open.from, &open.to, open.items.len()) == (&plan.from, &plan.to, batch.len())
+                && open.items.iter().zip(batch).all(is_same)
+        });
+        found.cloned()
+    }
+
+    async fn issue(&mut self, operation: Operation, command: GuardCommand) -> Result<(), Stop> {
+        let (Transfer { services, caller, message }, command) = (self.transfer, Command::Guard(Box::new(command)));
+        if self.is_simulated {
+            return self.simulate(command).await;
+        }
+        self.view = services.submit(&caller.again().doing(operation), message, Ok(command)).await?.view;
+        Ok(())
+    }
+
+    async fn simulate(&mut self, command: Command) -> Result<(), Stop> {
+        let (Transfer { services, caller, message }, view) = (self.transfer, self.view.clone());
+        let assumes_approval = message.assume_approved || message.is_promotion();
+        let context = Context { assumes_approval, ..caller.again().ask.at(services.authn.clock.times(&view.state)) };
+        let simulate = move || view.state.simulate(&context, command).map(|state| Arc::new(View { state, chain: view.chain }));
+        let after = tokio::task::spawn_blocking(simulate).await;
+        self.view = after.map_err(|error| Refused::fault("simulating a transfer", &error))??;
+        Ok(())
+    }
+
+    fn has_folders_level(&self) -> bool {
+        self.plan.view.state.members().level() >= FOLDERS_LEVEL
+    }
+}
+
+impl Transfer<'_> {
+    /// The simulation keeps no command, so that only one batch of values is in memory.
+    async fn command(&self, batch: &[Item]) -> Result<Command, Rejection> {
+        let Transfer { services, caller, message } = *self;
+        let mut commands = Vec::with_capacity(batch.len());
+        for item in batch {
+            let planned = v1::Expectation { kind: Some(v1::expectation::Kind::Version(item.to_version)) };
+            let request = v1::CopyRequest {
+                environment: message.environment.clone(),
+                from: item.from.to_string(),
+                to: item.to.to_string(),
+                expect: if item.to_version > 0 { Some(planned) } else { message.expect },
+            };
+            let command = if message.is_move {
+                services.parse_move(caller, &request).await
+            } else {
+                services.parse_copy(caller, &request).await
+            };
+            commands.push(command?);
+        }
+        Ok(if commands.len() == 1 { commands.remove(0) } else { Command::Transfer { commands } })
+    }
+}
+
+/// Splits the items so that each part fits one decision.
+fn batches(items: &[Item], items_max: usize) -> Vec<&[Item]> {
+    let (mut batches, mut start, mut bytes) = (Vec::new(), 0, 0);
+    for (at, item) in items.iter().enumerate() {
+        if at - start == items_max || bytes + item.bytes > limits::TRANSACTION_BYTES_MAX {
+            batches.push(&items[start..at]);
+            (start, bytes) = (at, 0);
+        }
+        bytes += item.bytes;
+    }
+    batches.extend(items.get(start..).filter(|rest| !rest.is_empty()));
+    batches
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_are_limited_by_count_and_by_size() {
+        let path = node_domain::ids::SecretPath::parse("a").unwrap();
+        let items = [1, 1, 1, 3 << 20, 3 << 20].map(|bytes| Item { from: path.clone(), to: path.clone(), to_version: 0, bytes });
+        assert_eq!(Vec::from_iter(batches(&items, 3).iter().map(|batch| batch.len())), [3, 1, 1]);
+        assert!(batches(&[], 3).is_empty());
+    }
+}
