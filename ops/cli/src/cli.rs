@@ -218,7 +218,7 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         | Command::Operator(operator::Command::Recover(_)) => Session::offline(&cli.globals),
         Command::Audit(audit) if audit.is_offline() => Session::offline(&cli.globals),
         Command::Scan(scan) if !scan.needs_cluster() => Session::offline(&cli.globals),
-        _ => Session::new(cli.globals.clone(), &variable)?,
+        _ => Session::new(Globals { has_environment_flag: cli.has_environment_flag, ..cli.globals.clone() }, &variable)?,
     };
     session.out.entry.clone_from(&cli.entry);
     if let Some(environment) = session.out.entry.as_mut().and_then(Entry::take_environment) {

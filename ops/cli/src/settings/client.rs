@@ -31,8 +31,12 @@ impl Session {
 
     /// A client for calls whose work grows with the stored data.
     pub(crate) async fn client_for_long_calls(&self) -> Result<Client, Failure> {
-        let client = self.client().await?;
-        Ok(if self.has_own_timeout() { client } else { client.with_attempt_timeout(LONG_TIMEOUT) })
+        Ok(self.for_long_calls(&self.client().await?))
+    }
+
+    /// The same for a client that exists, with its connections.
+    pub(crate) fn for_long_calls(&self, client: &Client) -> Client {
+        if self.has_own_timeout() { client.clone() } else { client.with_attempt_timeout(LONG_TIMEOUT) }
     }
 
     /// A client of other nodes than the settings name, with everything else as they say.

@@ -37,6 +37,11 @@ impl Session {
         self.given.environment.as_deref().map(str::trim)
     }
 
+    /// The environment that `-e` names.
+    pub(crate) fn environment_flag(&self) -> Option<&str> {
+        self.given_environment().filter(|_| self.given.has_environment_flag)
+    }
+
     /// Whether the command has asked for its environment.
     pub(crate) fn has_used_environment(&self) -> bool {
         self.has_used_environment.load(Ordering::Relaxed)

@@ -94,6 +94,10 @@ pub(crate) struct Globals {
     )]
     pub(crate) environment: Option<String>,
 
+    /// Whether that comes from the command line, not from the variable.
+    #[arg(skip)]
+    pub(crate) has_environment_flag: bool,
+
     /// Output format (default: a table on a terminal).
     #[arg(
         short,
