@@ -20,8 +20,8 @@ class Folders(CommandCase):
         values = {"api/a": "1", "api/b": "2", "api/gone": "3", "taken/b": "4"}
         self.fill(values)
         self.token('--allow "$APP:*:read,list,create,delete" --deny "$APP:api/b:delete"')
-        self.fails(6, "already has taken/b", "holdfast secret move api/ taken/")
-        self.fails(4, "api/b:delete", "holdfast secret move api/ new/ --token-file token")
+        self.fails(6, "taken/b", "holdfast secret move api/ taken/")
+        self.fails(4, "delete api/b", "holdfast secret move api/ new/ --token-file token")
         self.fails(2, "inside", "holdfast secret move api/ api/v1/")
         self.fails(3, "add -r", "holdfast secret move api new")
         for paths in ["-r '' new", "api/ ''", "/ new/", "$APP: new/"]:
@@ -34,7 +34,7 @@ class Folders(CommandCase):
 
     def test_a_copy_replaces_nothing_unasked_and_can_be_repeated(self):
         self.fill({"api/a": "1", "api/b": "2", "new/b": "other"})
-        self.fails(6, "already has new/b", "holdfast cp api/ new/")
+        self.fails(6, "--overwrite or --skip-existing", "holdfast cp api/ new/")
         self.fails(3, "is an environment: add -r", "holdfast cp $APP staging")
         for paths in ["api/ prod:api/", "-r $APP prod"]:
             self.assertNotEqual(self.attempt(f"holdfast cp {paths}").returncode, 0)

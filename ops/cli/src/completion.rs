@@ -44,7 +44,7 @@ fn taught(root: clap::Command) -> clap::Command {
 
 fn argument_of(noun: &str, argument: Arg) -> Arg {
     match (noun, argument.get_id().as_str()) {
-        (_, "environment" | "environments") | ("env", "name") | ("promote", "from" | "to") => {
+        (_, "environment" | "environments" | "to_env") | ("env", "name") | ("promote", "from" | "to") => {
             argument.add(ArgValueCompleter::new(environments))
         }
         ("transit", "prefix" | "name") => argument.add(ArgValueCompleter::new(keys)),

@@ -16,7 +16,7 @@ mod versions;
 
 pub(crate) use browse::List;
 pub(crate) use compare::Compare;
-pub(crate) use copy::Copy;
+pub(crate) use copy::{Copy, copy_environment};
 pub(crate) use edit::Edit;
 pub(crate) use put::Put;
 pub(crate) use read::{Get, partial};

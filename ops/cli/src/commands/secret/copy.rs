@@ -1,25 +1,32 @@
-//! `holdfast copy` and `holdfast secret move`.
+//! `holdfast copy` and `holdfast secret move`. The server plans and checks both.
 
-mod plan;
-mod promotion;
+mod fallback;
+mod paths;
+
+use std::sync::Arc;
 
 use clap::Args;
-use proto_client::{Client, v1};
+use proto_client::{Client, EditObserver, v1};
+use serde_json::json;
+use tonic::Code;
 
-use self::plan::{Plan, Verb};
+use self::paths::Paths;
 use super::wrote;
 use crate::{
     commands::{
         change::{Proposal, item},
-        expectation, located,
+        expectation, is_confirmed,
         location::Location,
         permissions::may,
-        with_environment,
+        secrets,
     },
-    exit::{Doing, Exit, Failure},
+    exit::{Cause, Doing, Exit, Failure},
     numbers,
-    secret_path::relative,
-    settings::Session,
+    output::{
+        edits::{EditLog, Mode},
+        table,
+    },
+    settings::{PROJECT_FILE, Session, is_ci},
 };
 
 /// Copies newest versions.
@@ -27,14 +34,14 @@ use crate::{
 #[command(after_help = "Examples:
   holdfast copy db/password db/password-old
   holdfast copy api/ worker/
-  holdfast copy staging:api/ production:api/
+  holdfast copy staging:api/ --to production
   holdfast copy -r staging qa --skip-existing
 
-A copy to another environment is a promotion. If it needs approval, the command requests it and
-exits with 6. Run it again after the approval, or after an interruption.")]
+A copy to another environment is a promotion. It requests any approvals and exits with 6:
+repeat it once approved.")]
 pub(crate) struct Copy {
     #[command(flatten)]
-    paths: Paths,
+    transfer: Transfer,
     /// Overwrite one secret in the same environment if this is its newest version.
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     #[arg(conflicts_with_all = ["recursive", "dry_run", "overwrite", "skip_existing"])]
@@ -51,27 +58,19 @@ pub(crate) struct Copy {
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast secret move db/password databases/main/password
-  holdfast secret move api/ backend/
-
-A folder moves one secret at a time: after an interruption, run the command again.
-Policies, schedules and routes keep the paths that they name.")]
+  holdfast secret move api/ backend/")]
 pub(crate) struct Move {
     #[command(flatten)]
-    paths: Paths,
+    transfer: Transfer,
     /// Always refused, because a move never overwrites.
     #[arg(long, hide = true, value_name = "VERSION", value_parser = numbers::version)]
     if_version: Option<u64>,
 }
 
 #[derive(Args)]
-struct Paths {
-    /// A secret, or a folder with a trailing slash.
-    from: String,
-    /// The new path. Unless it names an environment, it is in that of FROM.
-    to: String,
-    /// FROM and TO are folders or environments, even without a trailing slash.
-    #[arg(short, long, short_alias = 'R')]
-    recursive: bool,
+struct Transfer {
+    #[command(flatten)]
+    paths: Paths,
     /// Show what would be done, and change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -81,35 +80,10 @@ struct Paths {
 
 impl Copy {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let client = session.client().await?;
-        let (from, to) = self.paths.resolve(session, &client).await?;
-        let is_promotion = from.environment != to.environment;
-        let proposal = &self.paths.proposal;
-        if is_promotion && proposal.propose {
-            let why = "a copy to another environment is a promotion, which requests its approvals itself";
-            return Err(Failure::usage("cannot use --propose", why, "omit it, or use `holdfast promote plan`"));
-        }
-        if !(from.is_folder() || is_promotion || self.overwrite || self.skip_existing || self.paths.dry_run) {
-            let outcome = one(session, &client, Verb::Copy, (&from, &to), self.if_version, proposal).await;
-            self.paths.warn_of_environment(session, &client, &from).await;
-            return outcome;
-        }
-        if self.if_version.is_some() {
-            let why = "it applies to one secret within one environment";
-            return Err(Failure::usage("cannot use --if-version", why, "use --overwrite"));
-        }
-        let mut plan = Plan::new(&client, Verb::Copy, from, to).await?;
-        plan.resolve_existing(session, &client, self.overwrite, self.skip_existing).await?;
-        plan.check_permissions(&client).await?;
-        if proposal.propose && !self.paths.dry_run && !plan.items.is_empty() {
-            return plan.propose(session, &client, proposal).await;
-        }
-        if is_promotion && !self.paths.dry_run {
-            promotion::apply_or_request(session, &client, &plan).await?;
-        } else if !self.paths.dry_run {
-            plan.apply(session, &client).await?;
-        }
-        plan.report(session, self.paths.dry_run)
+        let Copy { transfer, if_version, overwrite, skip_existing } = self;
+        transfer
+            .run(session, v1::TransferRequest { overwrite, skip_existing, expect: expectation(if_version), ..Default::default() })
+            .await
     }
 }
 
@@ -118,118 +92,198 @@ impl Move {
         if self.if_version.is_some() {
             return Err(Failure::usage("cannot use --if-version", "a move never overwrites", "omit it, or use `holdfast copy`"));
         }
+        self.transfer.run(session, v1::TransferRequest { is_move: true, ..Default::default() }).await
+    }
+}
+
+/// Copies the secrets that `to` lacks, and returns their number.
+pub(crate) async fn copy_environment(session: &Session, client: &Client, from: &str, to: &str) -> Result<usize, Failure> {
+    let (environment, to_environment) = (from.to_owned(), to.to_owned());
+    let request = v1::TransferRequest { environment, to_environment, skip_existing: true, ..Default::default() };
+    let response = match send(session, client, &EditLog::new(Mode::RisksOnly, true, is_confirmed), request).await {
+        Err(failure) if *failure.cause() == Cause::Missing("secret".to_owned()) => return Ok(0),
+        response => response?,
+    };
+    check_approved(session, to, &response).map(|()| response.items.len())
+}
+
+impl Transfer {
+    async fn run(&self, session: &Session, mut request: v1::TransferRequest) -> Result<(), Failure> {
         let client = session.client().await?;
         let (from, to) = self.paths.resolve(session, &client).await?;
-        if from.environment != to.environment {
-            let why = format!("{} is in {}, and {} in {}", self.paths.from, from.environment, self.paths.to, to.environment);
-            let next = "copy it with `holdfast copy` or `holdfast promote plan`, then delete the original";
-            return Err(Failure::usage("a secret cannot be moved to another environment", why, next));
-        }
-        if !from.is_folder() && !self.paths.dry_run {
-            let outcome = one(session, &client, Verb::Move, (&from, &to), None, &self.paths.proposal).await;
-            self.paths.warn_of_environment(session, &client, &from).await;
-            return outcome;
-        }
-        let plan = Plan::new(&client, Verb::Move, from, to).await?;
-        plan.check_targets_are_free()?;
-        plan.check_permissions(&client).await?;
-        if self.paths.proposal.propose && !self.paths.dry_run {
-            return plan.propose(session, &client, &self.paths.proposal).await;
-        }
-        if !self.paths.dry_run {
-            plan.apply(session, &client).await?;
-        }
-        plan.report(session, self.paths.dry_run)
-    }
-}
-
-impl Paths {
-    /// For one secret, a bare name is a path, as in earlier releases. Asked last, because a token may have only one use.
-    async fn warn_of_environment(&self, session: &Session, client: &Client, from: &Location) {
-        if matches!(Location::of_environment(client, &self.to).await, Ok(Some(_)))
-            && matches!(Location::of_environment(client, &from.path).await, Ok(None))
-        {
-            let (to, Location { environment, path }) = (&self.to, from);
-            session.out.warn(&format!("{to} was used as a path in {environment}; for the environment, write {to}:{path}"));
-        }
-    }
-
-    /// Either both are folders, or neither is.
-    async fn resolve(&self, session: &Session, client: &Client) -> Result<(Location, Location), Failure> {
-        let from = if self.recursive || matches!(self.from.as_str(), "" | "/") {
-            Location::parse(session, client, &self.from).await?.to_folder()
+        (request.environment, request.from) = (from.environment.clone(), from.path.clone());
+        (request.to_environment, request.to) = (to.environment.clone(), to.path.clone());
+        request.assume_approved = self.proposal.propose;
+        check_usage(&request)?;
+        let mode = if self.dry_run || self.proposal.propose { Mode::DryRun } else { Mode::Apply };
+        let log = Arc::new(EditLog::new(mode, session.yes || is_ci(), is_confirmed));
+        let is_proposal = self.proposal.propose && !self.dry_run;
+        let outcome = if is_proposal && request.is_direct() {
+            // Proposing a copy can need fewer permissions than its dry run. For a move, the dry run only adds warnings.
+            if request.is_move {
+                send(session, &client, &log, request.clone()).await.ok();
+            }
+            let only = v1::TransferItem { from: from.path.clone(), to: to.path.clone(), to_version: 0 };
+            Ok(v1::TransferResponse { items: vec![only], ..Default::default() })
         } else {
-            let (environment, path) = located(session, client, &self.from).await?;
-            Location { environment, path }
+            send(session, &client, &log, request.clone()).await
         };
-        if from.path.is_empty() && !self.recursive {
-            let why = "that is the whole environment, and may come from an unset variable";
-            return Err(Failure::usage(format!("{} has no path", self.from), why, "add -r if you mean all of it"));
+        if request.is_direct() {
+            self.paths.warn_of_environment(session, &client, &from).await;
         }
-        if (from.is_folder() || self.to.is_empty())
-            && let Some(whole) = Location::of_environment(client, &self.to).await?
-        {
-            return Ok((from.clone(), Location { path: from.path, ..whole }));
+        let response = match outcome {
+            Ok(response) => response,
+            Err(failure) => return Err(with_advice(failure, &client, &request, &from).await),
+        };
+        if is_proposal && !response.items.is_empty() {
+            let items = response.items.iter().map(|planned| proposed(&request, planned)).collect();
+            return self.proposal.submit_items(session, &client, &from.environment, items).await;
         }
-        let named = with_environment(client, &self.to).await?;
-        if named.is_none() && from.is_folder() && self.to.split('/').next().is_some_and(|first| first.contains(':')) {
-            let why = format!("{} does not start with the name of an environment", self.to);
-            return Err(Failure::new(Exit::NotFound, "cannot find the target", why).next("`holdfast env list` shows them"));
+        let mut session = session.clone();
+        session.out.edits = (!is_proposal).then_some(log);
+        check_approved(&session, &to.environment, &response)?;
+        if request.is_move && from.is_folder() {
+            warn_of_project(&session, &from, &to);
         }
-        let (environment, path) = named.unwrap_or_else(|| (from.environment.clone(), relative(&self.to).to_owned()));
-        let mut to = Location { environment, path };
-        if to.path.is_empty() {
-            to.path.clone_from(&from.path);
-        } else if from.is_folder() {
-            to = to.to_folder();
-        } else if to.is_folder() {
-            to.path = to.join(from.path.rsplit('/').next().unwrap_or_default());
+        match &response.written {
+            Some(written) => wrote(&session, &to.path, &to.environment, written),
+            None => self.report(&session, if request.is_move { "moved" } else { "copied" }, (&from, &to), &response),
         }
-        Ok((from, to))
+    }
+
+    fn report(
+        &self,
+        session: &Session,
+        verb: &str,
+        (from, to): (&Location, &Location),
+        response: &v1::TransferResponse,
+    ) -> Result<(), Failure> {
+        let v1::TransferResponse { items, unchanged, .. } = response;
+        let document = json!({
+            "from": from.to_string(),
+            "to": to.to_string(),
+            "dry_run": self.dry_run,
+            "secrets": Vec::from_iter(items.iter().map(|item| json!({ "from": item.from, "to": item.to }))),
+            "unchanged": unchanged,
+        });
+        let rest = if *unchanged > 0 { format!("; {unchanged} unchanged") } else { String::new() };
+        let sentence = format!("{verb} {} from {from} to {to}{rest}", secrets(items.len()));
+        if !self.dry_run {
+            return session.out.done(&document, &sentence);
+        }
+        if response.needs_approval {
+            session.out.note(&format!("this copy to {} needs approval", to.environment));
+        }
+        session.out.show(&document, |out| {
+            table::rows(out, &["FROM", "TO"], items.iter().map(|item| [item.from.clone(), item.to.clone()]))?;
+            writeln!(out, "would have {sentence}")
+        })
     }
 }
 
-/// One secret in one call, which needs no list permission.
-async fn one(
+fn check_usage(request: &v1::TransferRequest) -> Result<(), Failure> {
+    if request.is_promotion() && request.is_move {
+        let why = format!("the source is in {}, and the target in {}", request.environment, request.to_environment);
+        let next = "copy it with `holdfast copy` or `holdfast promote plan`, then delete the original";
+        return Err(Failure::usage("a secret cannot be moved to another environment", why, next));
+    }
+    if request.is_promotion() && request.assume_approved {
+        let why = "a copy to another environment is a promotion, which requests its approvals itself";
+        return Err(Failure::usage("cannot use --propose", why, "omit it, or use `holdfast promote plan`"));
+    }
+    if request.expect.is_some() && !request.is_direct() {
+        return Err(Failure::usage(
+            "cannot use --if-version",
+            "it applies to one secret within one environment",
+            "use --overwrite",
+        ));
+    }
+    Ok(())
+}
+
+/// As for other edits, a terminal is asked about risks, and a script is warned.
+async fn send(
     session: &Session,
     client: &Client,
-    verb: Verb,
-    (from, to): (&Location, &Location),
-    if_version: Option<u64>,
-    proposal: &Proposal,
-) -> Result<(), Failure> {
-    if proposal.propose {
-        let items = vec![proposed(verb, &from.path, &to.path, if_version)];
-        return proposal.submit_items(session, client, &from.environment, items).await;
-    }
-    let (environment, expect) = (from.environment.clone(), expectation(if_version));
-    let failure =
-        match send(client, verb, v1::CopyRequest { environment, from: from.path.clone(), to: to.path.clone(), expect }).await {
-            Ok(answer) => return wrote(session, &to.path, &to.environment, &answer),
-            Err(failure) => failure,
+    log: &EditLog,
+    mut request: v1::TransferRequest,
+) -> Result<v1::TransferResponse, Failure> {
+    let patient = if request.is_of_folder() { session.for_long_calls(client) } else { client.clone() };
+    let (mut options, verb) = (log.options(), if request.is_move { "move" } else { "copy" });
+    loop {
+        request.options = Some(options.clone());
+        let mut response = match patient.transfers().apply(request.clone()).await {
+            Err(error) if error.code == Code::Unimplemented && !error.outcome_unknown => {
+                return fallback::transfer(session, client, &request).await;
+            }
+            answer if request.is_promotion() => {
+                answer.doing(|| format!("copy {}:{} to {}", request.environment, request.from, request.to_environment))?
+            }
+            answer => answer.doing(|| format!("{verb} {} to {}", request.from, request.to))?,
         };
-    if !matches!(failure.exit, Exit::NotFound | Exit::Denied) {
-        return Err(failure);
+        let report = response.report.take().unwrap_or_default();
+        let is_waiting = !response.awaiting_approval.is_empty();
+        if report.applied || options.dry_run || is_waiting {
+            if is_waiting {
+                report.risks.iter().filter(|_| !options.require_confirmation).for_each(|risk| session.out.warn(risk));
+            } else if !report.changes.is_empty() || !report.risks.is_empty() {
+                log.report(&report);
+            }
+            return Ok(response);
+        }
+        if !log.confirm(&report) {
+            return Err(Failure::new(Exit::Usage, "the change was not applied", "the answer was not yes"));
+        }
+        options.confirmation = report.confirmation;
     }
-    if verb == Verb::Copy && matches!(Location::of_environment(client, &from.path).await, Ok(Some(_))) {
-        return Err(failure.next(format!("{} is an environment: add -r", from.path)));
+}
+
+fn check_approved(session: &Session, environment: &str, response: &v1::TransferResponse) -> Result<(), Failure> {
+    let waiting = &response.awaiting_approval;
+    if waiting.is_empty() {
+        return Ok(());
+    }
+    session.out.show(&json!({ "awaiting_approval": waiting }), |_| Ok(()))?;
+    let commands = Vec::from_iter(waiting.iter().map(|id| format!("`holdfast promote approve {id}`"))).join(", ");
+    let why = format!("{environment} needs approval, which has been requested for {}", secrets(response.items.len()));
+    let next = format!("ask an approver to run {commands}, then run this command again");
+    Err(Failure::new(Exit::Conflict, "nothing was copied yet", why).next(next))
+}
+
+async fn with_advice(failure: Failure, client: &Client, request: &v1::TransferRequest, from: &Location) -> Failure {
+    if !request.is_direct() && *failure.cause() == Cause::Existing("secret".to_owned()) {
+        return failure.next(if request.is_move {
+            "move what is there elsewhere first; `holdfast ls -r --deleted` also shows deleted secrets"
+        } else {
+            "its value differs, or you cannot read it: add --overwrite or --skip-existing"
+        });
+    }
+    if from.is_folder() || !matches!(failure.exit, Exit::NotFound | Exit::Denied) {
+        return failure;
+    }
+    if !request.is_move && matches!(Location::of_environment(client, &from.path).await, Ok(Some(_))) {
+        return failure.next(format!("{} is an environment: add -r", from.path));
     }
     let is_folder = may(client, &from.environment, &from.join("/any"), "list").await.unwrap_or(false)
         && from.means_folder(client).await.unwrap_or(false);
-    Err(if is_folder { failure.next(format!("{} is a folder: add -r", from.path)) } else { failure })
+    if is_folder { failure.next(format!("{} is a folder: add -r", from.path)) } else { failure }
 }
 
-fn proposed(verb: Verb, from: &str, to: &str, target_version: Option<u64>) -> v1::ProposedItem {
-    match verb {
-        Verb::Copy => item(to, expectation(target_version), v1::proposed_item::Change::CopyFrom(from.to_owned())),
-        Verb::Move => item(from, None, v1::proposed_item::Change::MoveTo(to.to_owned())),
+fn warn_of_project(session: &Session, from: &Location, to: &Location) {
+    let Some(file) = session.project_root().map(|root| root.join(PROJECT_FILE)) else { return };
+    let qualifier = format!("{}:", from.environment);
+    for prefix in session.project_prefixes() {
+        let folder = format!("{}/", prefix.strip_prefix(&qualifier).unwrap_or(&prefix).trim_matches('/'));
+        if let Some(rest) = folder.strip_prefix(&from.path) {
+            session.out.warn(&format!("{} still names {folder}: change it to {}", file.display(), to.join(rest)));
+        }
     }
 }
 
-async fn send(client: &Client, verb: Verb, request: v1::CopyRequest) -> Result<v1::PutResponse, Failure> {
-    let paths = format!("{} to {}", request.from, request.to);
-    match verb {
-        Verb::Copy => client.secrets().copy(request).await.doing(|| format!("copy {paths}")),
-        Verb::Move => client.secrets().r#move(request).await.doing(|| format!("move {paths}")),
+fn proposed(request: &v1::TransferRequest, planned: &v1::TransferItem) -> v1::ProposedItem {
+    if request.is_move {
+        return item(&planned.from, None, v1::proposed_item::Change::MoveTo(planned.to.clone()));
     }
+    let expect = expectation((planned.to_version > 0).then_some(planned.to_version)).or(request.expect);
+    item(&planned.to, expect, v1::proposed_item::Change::CopyFrom(planned.from.clone()))
 }

@@ -1,0 +1,149 @@
+//! Moves and copies through a node of release 0.4.0, which has no `Transfers.Apply`. Only existing targets are checked beforehand.
+
+use futures::{StreamExt, stream};
+use proto_client::{Client, v1};
+
+use crate::{
+    commands::{bulk, expectation, location::Location, secret::partial},
+    exit::{Cause, Doing, Exit, Failure},
+    settings::Session,
+};
+
+const IN_FLIGHT: usize = 16;
+const PROMOTION_ITEMS_MAX: usize = 64;
+
+/// A source as it was listed, and where it goes.
+type Item = (v1::GetManyItem, v1::TransferItem);
+
+pub(super) async fn transfer(
+    session: &Session,
+    client: &Client,
+    request: &v1::TransferRequest,
+) -> Result<v1::TransferResponse, Failure> {
+    let is_dry_run = request.options.as_ref().is_some_and(|options| options.dry_run);
+    let mut response = v1::TransferResponse::default();
+    if request.is_direct() && !is_dry_run {
+        let item = v1::TransferItem { from: request.from.clone(), to: request.to.clone(), to_version: 0 };
+        return Ok(v1::TransferResponse { written: Some(send(client, request, &item).await?), ..response });
+    }
+    session.out.note("this node is too old to check permissions, rules, schedules and routes beforehand");
+    let (items, unchanged) = select(session, client, request).await?;
+    if request.is_promotion() && !is_dry_run {
+        response.awaiting_approval = promote(session, client, request, &items).await?;
+    } else if !is_dry_run {
+        let calls: Vec<_> = items.iter().map(|(_, item)| send(client, request, item)).collect();
+        let (mut answers, mut done, mut failed) = (stream::iter(calls).buffered(IN_FLIGHT), 0, Vec::new());
+        while !failed.last().is_some_and(bulk::is_fatal)
+            && let Some(answer) = answers.next().await
+        {
+            match answer {
+                Ok(answer) => {
+                    answer.warning_text(&items[done + failed.len()].1.to).iter().for_each(|warning| session.out.warn(warning));
+                    done += 1;
+                }
+                Err(failure) => failed.push(failure),
+            }
+        }
+        partial(if request.is_move { "moved" } else { "copied" }, done, items.len(), failed)?;
+    }
+    Ok(v1::TransferResponse { items: items.into_iter().map(|(_, item)| item).collect(), unchanged, ..response })
+}
+
+/// The items, and the number of unchanged targets.
+async fn select(session: &Session, client: &Client, request: &v1::TransferRequest) -> Result<(Vec<Item>, u64), Failure> {
+    let from = Location { environment: request.environment.clone(), path: request.from.clone() };
+    let to = Location { environment: request.to_environment.clone(), path: request.to.clone() };
+    let (sources, targets) = (from.list(client, request.is_move).await?, to.list(client, true).await?);
+    let refusal = |exit: Exit, why: String| Failure::new(exit, "nothing was changed", why);
+    if sources.is_empty() {
+        return Err(
+            refusal(Exit::NotFound, format!("there is no secret at {from}")).caused_by(Cause::Missing("secret".to_owned()))
+        );
+    }
+    let (mut items, mut taken) = (Vec::<Item>::new(), Vec::<Item>::new());
+    for (name, source) in &sources {
+        let to_version = targets.get(name).map_or(0, |target| target.newest_version);
+        let item = v1::TransferItem { from: source.path.clone(), to: to.join(name), to_version };
+        if from.is_folder() && !request.is_promotion() && item.to.starts_with(&from.path) {
+            return Err(refusal(Exit::Usage, format!("the new paths are inside {from}")));
+        }
+        if targets.get(name).is_none_or(|target| target.deleted && !request.is_move) {
+            items.push((bulk::listed_version(source), item));
+        } else if !request.skip_existing {
+            taken.push((bulk::listed_version(source), item));
+        }
+    }
+    if !request.is_move {
+        let new = taken.iter().map(|(source, _)| source.clone()).collect();
+        let old = taken.iter().map(|(_, item)| v1::GetManyItem { path: item.to.clone(), version: item.to_version }).collect();
+        let new = bulk::read_permitted(session, client, &from.environment, new).await?;
+        let mut values = new.into_iter().zip(bulk::read_permitted(session, client, &to.environment, old).await?);
+        taken.retain(|_| !matches!(values.next(), Some((Ok(new), Ok(old))) if new.is_equivalent(&old)));
+    }
+    if let Some((_, item)) = taken.first().filter(|_| !request.overwrite) {
+        let failure = refusal(Exit::Conflict, format!("the target already has {}", item.to));
+        return Err(failure.caused_by(Cause::Existing("secret".to_owned())));
+    }
+    items.extend(taken);
+    items.sort_by(|one, other| one.1.to.cmp(&other.1.to));
+    let unchanged = (sources.len() - items.len()) as u64;
+    Ok((items, unchanged))
+}
+
+async fn send(client: &Client, request: &v1::TransferRequest, item: &v1::TransferItem) -> Result<v1::PutResponse, Failure> {
+    let expect = expectation((item.to_version > 0).then_some(item.to_version)).or(request.expect);
+    let one = v1::CopyRequest { environment: request.environment.clone(), from: item.from.clone(), to: item.to.clone(), expect };
+    if request.is_move {
+        client.secrets().r#move(one).await.doing(|| format!("move {} to {}", item.from, item.to))
+    } else {
+        client.secrets().copy(one).await.doing(|| format!("copy {} to {}", item.from, item.to))
+    }
+}
+
+/// Returns the promotions that still need approval.
+async fn promote(session: &Session, client: &Client, request: &v1::TransferRequest, items: &[Item]) -> Result<Vec<u64>, Failure> {
+    let (from, to) = (&request.environment, &request.to_environment);
+    let what = || format!("copy from {from} to {to}");
+    let open = client.promotions().list(v1::ListPromotionsRequest { open_only: true }).await.doing(what)?.promotions;
+    let (mut approved, mut waiting) = (Vec::new(), Vec::new());
+    for batch in items.chunks(PROMOTION_ITEMS_MAX) {
+        let promotion = match open.iter().find(|open| (&open.from, &open.to) == (from, to) && covers(open, batch)) {
+            Some(open) => open.clone(),
+            None => {
+                let items =
+                    batch.iter().map(|(_, item)| v1::PromotionItem { from: item.from.clone(), to: item.to.clone() }).collect();
+                let plan = v1::PlanPromotionRequest { from: from.clone(), to: to.clone(), items, prefixes: Vec::new() };
+                client.promotions().plan(plan).await.doing(what)?
+            }
+        };
+        if !covers(&promotion, batch) {
+            client.promotions().cancel(v1::PromotionRequest { id: promotion.id, reason: String::new() }).await.doing(what)?;
+            let why = "a secret has just changed, or the target has one that you may not list";
+            return Err(Failure::new(Exit::Conflict, format!("cannot {}", what()), why));
+        }
+        match promotion.approvals_needed as usize {
+            // A person can have only a few open promotions.
+            0 => apply(session, client, promotion.id).await?,
+            needed if promotion.approved_by.len() < needed => waiting.push(promotion.id),
+            _ => approved.push(promotion.id),
+        }
+    }
+    if waiting.is_empty() {
+        for id in approved {
+            apply(session, client, id).await?;
+        }
+    }
+    Ok(waiting)
+}
+
+async fn apply(session: &Session, client: &Client, id: u64) -> Result<(), Failure> {
+    let applied = client.promotions().apply(v1::PromotionRequest { id, reason: String::new() }).await;
+    let applied = applied.doing(|| format!("apply the promotion {id}"))?;
+    applied.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
+    Ok(())
+}
+
+fn covers(promotion: &v1::Promotion, batch: &[Item]) -> bool {
+    let planned = promotion.items.iter().map(|item| (&item.from, item.from_version, &item.to, item.to_version));
+    planned.eq(batch.iter().map(|(source, item)| (&item.from, source.version, &item.to, item.to_version)))
+}

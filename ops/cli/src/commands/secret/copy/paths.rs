@@ -1,0 +1,113 @@
+//! The source and the target of a move or copy.
+
+use clap::Args;
+use proto_client::Client;
+
+use crate::{
+    commands::{located, location::Location, with_environment},
+    exit::{Exit, Failure},
+    resolver,
+    settings::Session,
+};
+
+#[derive(Args)]
+pub(super) struct Paths {
+    /// A secret, or a folder with a trailing slash.
+    from: String,
+    /// The new path, by default in FROM's environment.
+    #[arg(required_unless_present = "to_env")]
+    to: Option<String>,
+    /// The target environment.
+    #[arg(long, visible_alias = "to", value_name = "ENVIRONMENT")]
+    to_env: Option<String>,
+    /// FROM and TO are folders or environments, even without a trailing slash.
+    #[arg(short, long, short_alias = 'R')]
+    recursive: bool,
+}
+
+impl Paths {
+    /// Either both are folders, or neither is.
+    pub(super) async fn resolve(&self, session: &Session, client: &Client) -> Result<(Location, Location), Failure> {
+        let from = if self.recursive || matches!(self.from.as_str(), "" | "/") {
+            Location::parse(session, client, &self.from).await?.to_folder()
+        } else {
+            let (environment, path) = located(session, client, &self.from).await?;
+            Location { environment, path }
+        };
+        if from.path.is_empty() && !self.recursive {
+            let why = "that is the whole environment, and may come from an unset variable";
+            return Err(Failure::usage(format!("{} has no path", self.from), why, "add -r if you mean all of it"));
+        }
+        if self.to_env.as_deref() == Some("") {
+            return Err(Failure::usage("--to is empty", "it may come from an unset variable", "name an environment"));
+        }
+        let environment = self.to_env.as_ref().unwrap_or(&from.environment);
+        let mut to = match &self.to {
+            Some(text) => self.target(session, client, &from, environment, text).await?,
+            None => Location { environment: environment.clone(), path: String::new() },
+        };
+        if self.to_env.is_some() && to.environment != *environment {
+            let why = format!("its path names {}, and --to names {environment}", to.environment);
+            return Err(Failure::usage("the target has two environments", why, "omit one of them"));
+        }
+        if to.path.is_empty() {
+            to.path.clone_from(&from.path);
+        } else if from.is_folder() {
+            to = to.to_folder();
+        } else if to.is_folder() {
+            to.path = to.join(from.path.rsplit('/').next().unwrap_or_default());
+        }
+        Ok((from, to))
+    }
+
+    /// For one secret, a bare name is a path, as in earlier releases. Asked last, because a token may have only one use.
+    pub(super) async fn warn_of_environment(&self, session: &Session, client: &Client, from: &Location) {
+        let Some(to) = self.to.as_ref().filter(|to| self.to_env.is_none() && !to.contains(['/', ':'])) else { return };
+        let known = resolver::environments(client).await.unwrap_or_default();
+        let exists = |name: &str| known.iter().any(|environment| environment.name == name);
+        let meant = if exists(to) { Some(to.as_str()) } else { resolver::near_miss(to, &known) };
+        if let Some(meant) = meant.filter(|_| !exists(&from.path)) {
+            let Location { environment, path } = from;
+            session.out.warn(&format!("{to} was used as a path in {environment}; for the environment, write {meant}:{path}"));
+        }
+    }
+
+    async fn target(
+        &self,
+        session: &Session,
+        client: &Client,
+        from: &Location,
+        environment: &str,
+        text: &str,
+    ) -> Result<Location, Failure> {
+        if (from.is_folder() || text.is_empty())
+            && let Some(whole) = Location::of_environment(client, text).await?
+        {
+            return Ok(whole);
+        }
+        let (environment, path) = resolver::target(session, client, environment, text).await?;
+        let to = Location { environment, path };
+        if self.to_env.is_some() || with_environment(client, text).await?.is_some() {
+            return Ok(to);
+        }
+        if let Some(flag) = session.environment_flag().filter(|flag| *flag != from.environment) {
+            let why = format!("the source is in {}, but -e names {flag}", from.environment);
+            return Err(Failure::usage("the target's environment is ambiguous", why, format!("use --to {flag}, or omit -e")));
+        }
+        let not_found = |why: String| Failure::new(Exit::NotFound, "cannot find the target", why);
+        if from.is_folder() && text.split('/').next().is_some_and(|first| first.contains(':')) {
+            let why = format!("{text} does not start with the name of an environment");
+            return Err(not_found(why).next("`holdfast env list` shows them"));
+        }
+        if from.is_folder() && !text.contains('/') {
+            let known = resolver::environments(client).await?;
+            if let Some(meant) = resolver::near_miss(text, &known)
+                && to.to_folder().list(client, true).await?.is_empty()
+            {
+                let next = format!("write --to {meant} for the environment, or {}/ for a new folder", to.path);
+                return Err(not_found(format!("{text} is neither an environment nor a folder")).next(next));
+            }
+        }
+        Ok(to)
+    }
+}
