@@ -93,9 +93,13 @@ fn inline_value() -> Failure {
     )
 }
 
-fn read_file(path: &Path, bytes_max: u64) -> Result<Zeroizing<Vec<u8>>, Failure> {
+/// A file that is too large is refused without reading it.
+pub(crate) fn read_file(path: &Path, bytes_max: u64) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let name = path.display().to_string();
     let file = std::fs::File::open(at_home(path)).map_err(|error| unreadable(&name, &error))?;
+    if file.metadata().is_ok_and(|about| about.is_file() && about.len() > bytes_max) {
+        return Err(too_large(&name, bytes_max));
+    }
     limited(file, &name, bytes_max)
 }
 
@@ -118,13 +122,17 @@ fn limited(from: impl Read, name: &str, bytes_max: u64) -> Result<Zeroizing<Vec<
     let mut bytes = Zeroizing::new(Vec::new());
     from.take(bytes_max + 1).read_to_end(&mut bytes).map_err(|error| unreadable(name, &error))?;
     if bytes.len() as u64 > bytes_max {
-        return Err(Failure::usage(
-            format!("{name} is too large"),
-            format!("the limit is {} MiB", bytes_max >> 20),
-            "store large files elsewhere, and only their encryption key here",
-        ));
+        return Err(too_large(name, bytes_max));
     }
     Ok(bytes)
+}
+
+fn too_large(name: &str, bytes_max: u64) -> Failure {
+    let next = match bytes_max {
+        VALUE_BYTES_MAX => "store large files elsewhere, and only their encryption key here",
+        _ => "check that it has the intended contents, or split it, for example by folder",
+    };
+    Failure::usage(format!("{name} is too large"), format!("the limit is {} MiB", bytes_max >> 20), next)
 }
 
 fn decoded(bytes: &[u8], name: &str) -> Result<Zeroizing<String>, Failure> {

@@ -220,7 +220,7 @@ fn of_lines(lines: Vec<dotenv::Entry>, mut remarks: Remarks) -> Result<(Entries,
 fn of_tree(node: Node, mut remarks: Remarks) -> Result<(Entries, Remarks), Flaw> {
     envelopes::check_list(&node)?;
     let Kind::Members(mut members) = node.kind else {
-        let reason = "here names with values were expected, such as NAME: value with a blank behind the colon";
+        let reason = "expected names and values, such as NAME: value, with a space after the colon";
         return Err(Flaw::new(node.line, node.column, reason));
     };
     envelopes::check(&members, node.line)?;

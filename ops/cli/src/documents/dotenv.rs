@@ -111,7 +111,7 @@ impl<'a> Reader<'a> {
         };
         let after = self.until_newline().trim();
         if !after.is_empty() && !after.starts_with('#') {
-            let reason = "there is text after the closing quote: a value with quotes in it stands in quotes of the other kind";
+            let reason = "there is text after the closing quote: if the value contains quotes, enclose it in the other kind";
             return Err(Flaw::new(opened, 0, reason));
         }
         let has_fields = after.trim_start_matches(['#', ' ']) == FIELDS;
@@ -189,8 +189,8 @@ impl<'a> Reader<'a> {
             match sign {
                 '"' => {
                     if changed && (kept || is_windows_path(body)) {
-                        let reason = "some backslashes in these double quotes mean a sign, such as \\n, and some do not: \
-                                      write the value in single quotes, which keep them all";
+                        let reason = "this value mixes escapes, such as \\n, with literal backslashes: \
+                                      put it in single quotes to keep every backslash";
                         return Err(Flaw { reason: reason.to_owned(), ..opened });
                     }
                     // `\$` is a dollar sign and no reference.
@@ -227,7 +227,7 @@ impl<'a> Reader<'a> {
     fn check_words(&mut self, line: usize, value: &str, is_export: bool) -> Result<(), Flaw> {
         let is_assignment = |word: &str| word.split_once('=').is_some_and(|(name, _)| is_variable(name));
         if is_export && value.split([' ', '\t']).skip(1).any(is_assignment) {
-            let reason = "several names stand on this line: give each a line of its own, or put quotes around the value";
+            let reason = "this line sets several variables: put each on a line of its own, or quote the value";
             return Err(Flaw::new(line, 0, reason));
         }
         if value.ends_with([';', ',', '\\']) || value.starts_with("$'") {

@@ -21,7 +21,7 @@ pub(super) fn data(members: Vec<Member>) -> Result<Vec<Member>, Flaw> {
     if let Some(Member { line, column, value, .. }) = kind
         && !matches!(&value.kind, Kind::Plain(kind) | Kind::Text(kind) if kind == "Secret")
     {
-        let reason = "of Kubernetes manifests only a Secret is read, one in a file";
+        let reason = "this Kubernetes manifest cannot be imported: the file must contain only a Secret";
         return Err(Flaw::new(*line, *column, reason));
     }
     for Member { name, line, column, value } in members {

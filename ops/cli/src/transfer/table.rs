@@ -33,7 +33,7 @@ pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Remarks), Flaw> {
         (2, Some(name), Some(value)) => (name, Some(value), below),
         // A secret may be called `key`, and a value be `password`: whether these are titles, nobody can tell.
         (2, Some(_), None) | (2, None, Some(1)) => {
-            return Err(Flaw::new(titles.line, 0, "call the two columns `name` and `value`"));
+            return Err(Flaw::new(titles.line, 0, "the header is ambiguous: name the two columns `name` and `value`"));
         }
         (2, ..) => (0, Some(1), rows.as_slice()),
         (3.., Some(name), _) => (name, None, below),
@@ -58,8 +58,7 @@ pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Remarks), Flaw> {
         remarks.extend(row.cells.iter().any(|cell| is_rounded(cell)).then_some((Remark::Rounded, row.line)));
         remarks.extend(row.is_formula.then_some((Remark::Formula, row.line)));
         if row.cells.iter().any(|cell| ERRORS.contains(&cell.as_str())) {
-            let reason =
-                "a spreadsheet took this value for a formula and kept its error: type the value anew, in a column of text";
+            let reason = "this value is a spreadsheet formula error: format the column as text, and enter the value again";
             return Err(Flaw::new(row.line, 0, reason));
         }
     }
@@ -109,7 +108,7 @@ fn rows(text: &str) -> Result<Vec<Row>, Flaw> {
             cells.pop();
         }
         if cells.iter().skip(1).any(|cell| cell.starts_with(" \"")) {
-            let reason = "a blank stands before a quote, which would be a part of the value then: take the blank away";
+            let reason = "there is a space before a quote, so the quotes would become part of the value: remove the space";
             return Err(Flaw::new(line, 0, reason));
         }
         let mut is_formula = false;
@@ -230,8 +229,8 @@ mod tests {
         for (table, named) in [
             ("A,1,2\nB,hunter2,3\n", "line 1: the first line must contain"),
             ("A\nB\n", "a column of names"),
-            ("key,hunter2\nB,1\n", "line 1: call the two columns"),
-            ("username,password\nana,hunter2\n", "line 1: call the two columns"),
+            ("key,hunter2\nB,1\n", "line 1: the header is ambiguous"),
+            ("username,password\nana,hunter2\n", "line 1: the header is ambiguous"),
             ("name,password,password\nana,hunter2,x\n", "line 2: this row has two values in columns with the same header"),
             ("name,value\n\n\nA,1\n\n,hunter2\n", "line 6: this row has a value but no"),
             ("A,1\nB\n", "line 2: this row has a name but no value"),
@@ -240,8 +239,8 @@ mod tests {
             ("name,value\nA,\"hunter2\nB,1\n", "a quote is not closed"),
             ("name,user,\nA,b,hunter2\n", "line 2: there is a value in a column without a header"),
             ("Secrets of the shop,\nname,value\nA,hunter2\n", "line 2: the column headers are on this line"),
-            ("name, value\nA, \"hunter2\"\n", "line 2: a blank stands before a quote"),
-            ("name,value\nA,1\nB,#NAME?\n", "line 3: a spreadsheet took this value for a formula"),
+            ("name, value\nA, \"hunter2\"\n", "line 2: there is a space before a quote"),
+            ("name,value\nA,1\nB,#NAME?\n", "line 3: this value is a spreadsheet formula error"),
         ] {
             let said = Form::Csv.parse(table).err().unwrap_or_else(|| panic!("{table} was read")).to_string();
             assert!(said.contains(named) && !said.contains("hunter2"), "{said}");

@@ -142,7 +142,7 @@ fn a_text_that_yaml_takes_for_more_is_refused() {
         assert!(said.contains("quotes") && !said.contains("hunter2"), "{said}");
     }
     assert_eq!(texts(Form::Yaml, "A: [1]\nB:\n- x\n"), [("A".into(), "[1]".into()), ("B".into(), "[\"x\"]".into())]);
-    assert!(refused(Form::Yaml, "PASSWORD:hunter2\n").contains("blank behind the colon"));
+    assert!(refused(Form::Yaml, "PASSWORD:hunter2\n").contains("space after the colon"));
 }
 
 #[test]

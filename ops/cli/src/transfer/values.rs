@@ -38,7 +38,7 @@ pub(super) fn check(plain: &Plain, line: usize) -> Result<(), Flaw> {
 
 fn has_lost_lines(text: &str) -> Option<String> {
     let is_on_one_line = text.starts_with("-----BEGIN ") && text.contains("----- ") && !text.trim_end().contains('\n');
-    let reason = "this key has no line breaks, and no program reads it so: in YAML it stands behind `|`, in dotenv in quotes over several lines";
+    let reason = "this PEM key has no line breaks: write it on several lines, after `|` in YAML or in quotes in dotenv";
     is_on_one_line.then(|| reason.to_owned())
 }
 
