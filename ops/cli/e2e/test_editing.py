@@ -78,6 +78,41 @@ class Edit(Case):
             terminal.finish()
         self.assertEqual(self.values(), {"a": "mine", "b": "theirs"})
 
+    def test_only_changed_values_get_the_checks_of_an_import(self):
+        self.put("sealed", "ENC[PKCS7,one]")
+        self.put("masked", "********")
+        self.assertEqual(self.attempt("holdfast edit $APP", VISUAL="sed -i s/old/new/").stderr, "")
+        self.sh("holdfast edit $APP", VISUAL="sed -i s/,one/,two/")
+        for path in ["$APP", "$APP/a"]:
+            self.fails(2, "eyaml decrypt", f"holdfast edit {path}", VISUAL="sed -i 's/new$/ENC[PKCS7,x]/'")
+        self.fails(2, "same secret", "holdfast edit $APP", VISUAL="echo '{a: x, /a: y}' >")
+        self.fails(0, "ends with a newline", "holdfast edit $APP/a", VISUAL="echo >>")
+        self.fails(0, "--wait", "holdfast edit $APP", VISUAL="true")
+        self.fails(2, "too large", "holdfast edit $APP", VISUAL="truncate -s 3G")
+
+    def test_an_expired_secret_is_replaced(self):
+        self.sh("for name in b c; do printf old | holdfast put $APP/$name --ttl 1s; done")
+        until("they have expired", lambda: self.attempt("holdfast get $APP/c").returncode)
+        self.assertIn("(v2)", self.sh("holdfast edit $APP/b", VISUAL="echo new >"))
+        self.assertIn("(v2)", self.sh("holdfast edit $APP", VISUAL="echo 'c: new' >>"))
+
+    def test_a_secret_that_is_deleted_meanwhile_returns_only_on_request(self):
+        editor = 'sed -i s/old/mine/ "$1"; holdfast rm $APP/a --yes'
+        self.write("editor", editor)
+        self.fails(6, "deleted or moved", "holdfast edit $APP/a")
+        self.put("a", "old")
+        with self.edit(editor) as terminal:
+            terminal.answer("(o)verwrite", "o")
+            terminal.finish()
+        self.assertEqual(self.values(), {"a": "mine"})
+
+    def test_a_reader_is_asked_before_the_editor_starts(self):
+        self.sh('holdfast policy put $APP --allow "*:$APP/*:read,list"')
+        self.sh("holdfast token create $APP --policy $APP --ttl 1h --out token")
+        with Terminal("exec holdfast edit $APP/ --token-file token", self.home, self.variables) as terminal:
+            terminal.answer("Open it anyway?", "no")
+            terminal.finish(4)
+
     def test_an_edit_outlasts_the_login(self):
         self.write("password", "a long phrase for the test 47")
         login = "holdfast login $APP --password-file password"

@@ -3,12 +3,13 @@
 //! In JSON and YAML an object of objects is a document of structured values: each top-level name is a secret, and the names
 //! below it are its fields.
 
+pub(crate) mod edited;
 mod envelopes;
 mod kubernetes;
 mod table;
 mod values;
 
-use std::path::Path;
+use std::{collections::HashSet, path::Path};
 
 use clap::ValueEnum;
 use zeroize::Zeroizing;
@@ -20,6 +21,7 @@ use crate::{
         yaml, yaml_text,
     },
     exit::Failure,
+    secret_path::relative,
     value::Plain,
 };
 
@@ -218,36 +220,62 @@ fn of_lines(lines: Vec<dotenv::Entry>, mut remarks: Remarks) -> Result<(Entries,
 }
 
 fn of_tree(node: Node, mut remarks: Remarks) -> Result<(Entries, Remarks), Flaw> {
-    envelopes::check_list(&node)?;
-    let Kind::Members(mut members) = node.kind else {
-        let reason = "expected names and values, such as NAME: value, with a space after the colon";
-        return Err(Flaw::new(node.line, node.column, reason));
-    };
-    envelopes::check(&members, node.line)?;
-    if kubernetes::is_manifest(&members) {
-        remarks.push((Remark::Manifest, node.line));
-        members = kubernetes::data(members)?;
-    }
+    let first_line = node.line;
+    let members = unwrapped(mapping(node)?, first_line, &mut remarks)?;
     let mut entries = Entries::with_capacity(members.len());
     for member in members {
-        check_brackets(&member)?;
-        let Member { name, line, column, value } = member;
-        if matches!(value.kind, Kind::List(_)) {
-            remarks.push((Remark::List, line));
-        }
-        let plain = Plain::from_node(&value).map_err(|why| Flaw::new(line, column, format!("{name}: {why}")))?;
+        let line = member.line;
+        let (name, plain) = entry(member, &mut remarks)?;
         values::check(&plain, line)?;
-        values::remark(&plain, line, &mut remarks);
-        if has_reference(&String::from_utf8_lossy(&plain.raw())) {
-            remarks.push((Remark::Reference, line));
-        }
+        remarks.extend(values::remarks_with_references(&plain, line));
         entries.push((name, plain));
     }
     Ok((entries, remarks))
 }
 
+fn mapping(node: Node) -> Result<Vec<Member>, Flaw> {
+    envelopes::check_list(&node)?;
+    let Kind::Members(members) = node.kind else {
+        let reason = "expected names and values, such as NAME: value, with a space after the colon";
+        return Err(Flaw::new(node.line, node.column, reason));
+    };
+    Ok(members)
+}
+
+/// Takes the data out of a Kubernetes Secret, and refuses the documents of other programs.
+fn unwrapped(members: Vec<Member>, line: usize, remarks: &mut Remarks) -> Result<Vec<Member>, Flaw> {
+    envelopes::check(&members, line)?;
+    if !kubernetes::is_manifest(&members) {
+        return Ok(members);
+    }
+    remarks.push((Remark::Manifest, line));
+    kubernetes::data(members)
+}
+
+fn entry(member: Member, remarks: &mut Remarks) -> Result<(String, Plain), Flaw> {
+    check_brackets(&member)?;
+    let Member { name, line, column, value } = member;
+    if matches!(value.kind, Kind::List(_)) {
+        remarks.push((Remark::List, line));
+    }
+    let plain = Plain::from_node(&value).map_err(|why| Flaw::new(line, column, format!("{name}: {why}")))?;
+    Ok((name, plain))
+}
+
+/// Removes the leading slash of names, and refuses two entries for one secret.
+pub(crate) fn make_relative(entries: &mut [(String, Plain)]) -> Result<(), Flaw> {
+    let mut seen = HashSet::new();
+    for (name, _) in entries {
+        *name = relative(name).to_owned();
+        if !seen.insert(name.clone()) {
+            return Err(Flaw::new(0, 0, format!("{name} appears twice; with a leading slash it is the same secret")));
+        }
+    }
+    Ok(())
+}
+
 /// `PASSWORD: [abc]` and `PASSWORD: {abc}` are a list and a mapping to YAML; whoever wrote them meant a text, more likely.
-pub(crate) fn check_brackets(Member { name, line, value, .. }: &Member) -> Result<(), Flaw> {
+fn check_brackets(Member { name, line, value, .. }: &Member) -> Result<(), Flaw> {
     let looks_like_text = match &value.kind {
         Kind::List(items) => matches!(items.as_slice(), [Node { kind: Kind::Plain(word), .. }] if word.parse::<f64>().is_err()),
         Kind::Members(members) => members.iter().any(|member| member.value.kind == Kind::Nothing),
@@ -264,66 +292,72 @@ pub(crate) fn check_brackets(Member { name, line, value, .. }: &Member) -> Resul
 fn sentences(mut remarks: Remarks) -> Vec<String> {
     remarks.sort_unstable();
     remarks.dedup();
-    let sentence = |group: &[(Remark, usize)]| {
+    let of_group = |group: &[(Remark, usize)]| {
         let lines: Vec<usize> = group.iter().map(|(_, line)| *line).collect();
         let place = format!("{} {}", if lines.len() == 1 { "line" } else { "lines" }, several(&lines));
-        match group[0].0 {
-            Remark::Comment => format!("what follows ` #` on {place} is a comment, not part of the value: use quotes to keep it"),
-            Remark::NumberSign => format!(
-                "the value on {place} starts with `#` and is stored as written, but other dotenv readers take it for a comment. \
-                 Quote it if it is a value, or put a space before `#` if it is a comment"
-            ),
-            Remark::Joined => {
-                format!(
-                    "{place} ends with a backslash, which joins it with the next line as in a shell; use single quotes to keep \
-                     both"
-                )
-            }
-            Remark::Reference => format!("the reference on {place} is kept as it is: variables are not expanded"),
-            Remark::Shell => {
-                format!("the value on {place} is kept with its shell or list syntax: `;` `,` `\\` at its end, or `$'…'`")
-            }
-            Remark::Lines => {
-                format!("the value on {place} continues over lines that look like other entries: is its closing quote missing?")
-            }
-            Remark::Unseen => {
-                format!(
-                    "the value on {place} contains an invisible character, such as a trailing or no-break space: it is kept, so \
-                     retype the value if that is wrong"
-                )
-            }
-            Remark::Rounded => {
-                format!("a value on {place} looks like a long number that a spreadsheet has rounded: format its column as text")
-            }
-            Remark::Formula => format!("the formula on {place} is imported as a spreadsheet shows it: `=\"007\"` is 007"),
-            Remark::Columns => {
-                "there are more columns than name and value, so each column becomes a field of its secret; remove the columns \
-                 that are not fields"
-                    .to_owned()
-            }
-            Remark::Newline => format!("the value on {place} ends with a newline, which is kept: in YAML `|-` leaves it out"),
-            Remark::Written => {
-                format!(
-                    "the key on {place} contains a literal `\\n` instead of line breaks: put it in double quotes to turn them \
-                     into line breaks"
-                )
-            }
-            Remark::Masked => {
-                format!("the value on {place} looks like a placeholder or a masked secret: is this the correct file?")
-            }
-            Remark::Path => {
-                format!(
-                    "the value on {place} has a tab, line break or other escape where a backslash may be meant, as in a path or \
-                     DOMAIN\\user: write `\\\\`, or use single quotes in YAML and dotenv"
-                )
-            }
-            Remark::List => format!("the value on {place} is a list: it is stored as JSON text"),
-            Remark::Manifest => {
-                "this is a Kubernetes Secret: its data entries become secrets, and its metadata and type are not kept".to_owned()
-            }
-        }
+        sentence(group[0].0, "on", &place)
     };
-    remarks.chunk_by(|one, next| one.0 == next.0).map(sentence).collect()
+    remarks.chunk_by(|one, next| one.0 == next.0).map(of_group).collect()
+}
+
+/// `place` names lines or a secret.
+fn sentence(remark: Remark, preposition: &str, place: &str) -> String {
+    let at = format!("{preposition} {place}");
+    match remark {
+        Remark::Comment => format!("what follows ` #` {at} is a comment, not part of the value: use quotes to keep it"),
+        Remark::NumberSign => format!(
+            "the value {at} starts with `#` and is stored as written, but other dotenv readers take it for a comment. \
+             Quote it if it is a value, or put a space before `#` if it is a comment"
+        ),
+        Remark::Joined => {
+            format!(
+                "{place} ends with a backslash, which joins it with the next line as in a shell; use single quotes to keep \
+                 both"
+            )
+        }
+        Remark::Reference => format!("the reference {at} is kept as it is: variables are not expanded"),
+        Remark::Shell => {
+            format!("the value {at} is kept with its shell or list syntax: `;` `,` `\\` at its end, or `$'…'`")
+        }
+        Remark::Lines => {
+            format!("the value {at} continues over lines that look like other entries: is its closing quote missing?")
+        }
+        Remark::Unseen => {
+            format!(
+                "the value {at} contains an invisible character, such as a trailing or no-break space: it is kept, so \
+                 retype the value if that is wrong"
+            )
+        }
+        Remark::Rounded => {
+            format!("a value {at} looks like a long number that a spreadsheet has rounded: format its column as text")
+        }
+        Remark::Formula => format!("the formula {at} is imported as a spreadsheet shows it: `=\"007\"` is 007"),
+        Remark::Columns => {
+            "there are more columns than name and value, so each column becomes a field of its secret; remove the columns \
+             that are not fields"
+                .to_owned()
+        }
+        Remark::Newline => format!("the value {at} ends with a newline, which is kept: in YAML `|-` leaves it out"),
+        Remark::Written => {
+            format!(
+                "the key {at} contains a literal `\\n` instead of line breaks: put it in double quotes to turn them \
+                 into line breaks"
+            )
+        }
+        Remark::Masked => {
+            format!("the value {at} looks like a placeholder or a masked secret: is this the correct file?")
+        }
+        Remark::Path => {
+            format!(
+                "the value {at} has a tab, line break or other escape where a backslash may be meant, as in a path or \
+                 DOMAIN\\user: write `\\\\`, or use single quotes in YAML and dotenv"
+            )
+        }
+        Remark::List => format!("the value {at} is a list: it is stored as JSON text"),
+        Remark::Manifest => {
+            "this is a Kubernetes Secret: its data entries become secrets, and its metadata and type are not kept".to_owned()
+        }
+    }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use proto_text::unseen;
 
 use crate::{
-    documents::{Flaw, Remark, Remarks, ends_with_break},
+    documents::{Flaw, Remark, Remarks, ends_with_break, has_reference},
     value::Plain,
 };
 
@@ -62,6 +62,16 @@ pub(super) fn remark(plain: &Plain, line: usize, remarks: &mut Remarks) {
             fields.for_each(|text| look(&String::from_utf8_lossy(&text), remarks));
         }
     }
+}
+
+/// As [`remark`], for formats in which quotes do not mark a reference as literal.
+pub(super) fn remarks_with_references(plain: &Plain, line: usize) -> Remarks {
+    let mut remarks = Remarks::new();
+    remark(plain, line, &mut remarks);
+    if has_reference(&String::from_utf8_lossy(&plain.raw())) {
+        remarks.push((Remark::Reference, line));
+    }
+    remarks
 }
 
 /// `"C:\temp\new"`, `"CORP\tom"` and `"\\server\new"` in double quotes: `\t` and `\n` are a tab and a line break.

@@ -2,22 +2,22 @@
 
 mod draft;
 mod editor;
+mod stored;
 
 use std::{
-    collections::BTreeMap,
     io::{self, IsTerminal},
+    time::{Duration, Instant},
 };
 
 use clap::Args;
 use proto_client::{Client, v1};
 use serde_json::json;
-use tonic::Code;
 
-use self::{draft::Draft, editor::Editor};
+use self::{draft::Draft, editor::Editor, stored::Versions};
 use crate::{
     commands::{
-        bulk,
         change::{self, Proposal},
+        is_confirmed,
         location::Location,
     },
     exit::{Cause, Doing, Exit, Failure},
@@ -25,11 +25,12 @@ use crate::{
     output::{self, mask::harmless_lines},
     settings::Session,
     transfer::several,
-    value::Plain,
 };
 
 /// Without a terminal the editor may be a script, which would repeat its mistake for ever.
 const UNATTENDED_EDITS_MAX: usize = 3;
+/// An editor that exits sooner, without a change, may have passed the file to a window that is still open.
+const DETACHED_EDITOR_TIME: Duration = Duration::from_secs(3);
 
 /// Edits secrets.
 #[derive(Args)]
@@ -46,9 +47,6 @@ pub(crate) struct Edit {
     #[command(flatten)]
     proposal: Proposal,
 }
-
-/// By name: the version that a write expects. Other names must not exist.
-type Versions = BTreeMap<String, u64>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Choice {
@@ -70,15 +68,24 @@ impl Edit {
         let mut client = session.client().await?;
         let location = Location::for_editor(session, &client, self.path.as_deref()).await?;
         let location = if location.means_folder(&client).await? { location.to_folder() } else { location };
-        let (mut versions, values) = load(session, &client, &location).await?;
+        let (mut versions, values) = stored::load(session, &client, &location).await?;
         let mut draft = Draft::new(&location, values)?;
+        if !stored::is_writable(&client, &location, &versions, self.proposal.propose).await? {
+            confirm_read_only(session, &location)?;
+        }
         let mut editor = Editor::new()?;
         let (mut choice, mut edits) = (Choice::Edit, 0);
         loop {
             let before = draft.text.clone();
             if choice == Choice::Edit {
+                let started = Instant::now();
                 draft.text = editor.edit(draft.file_name(), &draft.text).await?;
                 edits += 1;
+                if edits == 1 && draft.text == before && started.elapsed() < DETACHED_EDITOR_TIME {
+                    session
+                        .out
+                        .note("the editor exited immediately. If its window is still open, make it wait: VISUAL='code --wait'");
+                }
             }
             self.proposal.propose |= choice == Choice::Propose;
             let saved = editor.unless_signalled(save(session, &client, &location, &draft, &versions, &self.proposal)).await;
@@ -96,15 +103,14 @@ impl Edit {
                 continue;
             }
             let current = match failure.exit {
-                Exit::Conflict => editor.unless_signalled(load(session, &client, &location)).await.ok().map(|loaded| loaded.0),
+                Exit::Conflict => editor.unless_signalled(stored::current_versions(&client, &location)).await.ok(),
                 _ => None,
             };
             let needs_login = failure.exit == Exit::NotAuthenticated;
             if needs_login {
                 output::to_stderr("Run `holdfast login` in another terminal, then retry.");
             }
-            let needs_approval = *failure.cause() == Cause::ApprovalRequired;
-            choice = editor.unless_signalled(ask(&location, &draft, &mut versions, current, needs_approval)).await;
+            choice = editor.unless_signalled(ask(&location, &draft, &mut versions, current, &failure)).await;
             if needs_login && let Ok((_, token)) = session.kept_login() {
                 client = client.with_token(&token)?;
             }
@@ -115,37 +121,28 @@ impl Edit {
     }
 }
 
-async fn load(session: &Session, client: &Client, location: &Location) -> Result<(Versions, BTreeMap<String, Plain>), Failure> {
-    let (mut versions, mut values) = (Versions::new(), BTreeMap::new());
-    if !location.is_folder() {
-        let request = v1::GetRequest { environment: location.environment.clone(), path: location.path.clone(), version: 0 };
-        let answer = client.secrets().get(request).await;
-        if !answer.as_ref().is_err_and(|error| error.code == Code::NotFound) {
-            let answer = answer.doing(|| format!("read {location}"))?;
-            versions.insert(String::new(), answer.version.unwrap_or_default().version);
-            values.insert(String::new(), Plain::from(answer.value));
-        }
-        return Ok((versions, values));
+/// An editor would hide the warning, so a terminal asks. The user may only want to look.
+fn confirm_read_only(session: &Session, location: &Location) -> Result<(), Failure> {
+    session.out.warn(&format!("{location} is read-only for you: you have no permission to save changes"));
+    if session.yes || !io::stdin().is_terminal() || is_confirmed("Open it anyway?")? {
+        return Ok(());
     }
-    let listing = location.list(client, false).await?;
-    let items = listing.values().map(bulk::listed_version).collect();
-    let mut failed = Vec::new();
-    for ((name, secret), value) in
-        listing.into_iter().zip(bulk::read_permitted(session, client, &location.environment, items).await?)
-    {
-        match value {
-            Ok(value) => {
-                versions.insert(name.clone(), secret.newest_version);
-                values.insert(name, value);
-            }
-            Err(failure) => failed.push(failure),
-        }
+    Err(Failure::told(Exit::Denied))
+}
+
+/// A soft delete keeps the version number, so the expectation of a write does not detect it.
+async fn check_not_deleted(client: &Client, location: &Location, names: Vec<&String>) -> Result<(), Failure> {
+    if names.is_empty() {
+        return Ok(());
     }
-    if values.is_empty() && !failed.is_empty() {
-        return Err(failed.swap_remove(0));
+    let current = stored::current_versions(client, location).await?;
+    let gone: Vec<String> =
+        names.into_iter().filter(|name| !current.contains_key(*name)).map(|name| location.join(name)).collect();
+    if gone.is_empty() {
+        return Ok(());
     }
-    failed.iter().for_each(|failure| session.out.note(&format!("{failure:#}; it is left as it is")));
-    Ok((versions, values))
+    let why = format!("someone deleted or moved {} while you were editing", several(&gone));
+    Err(Failure::new(Exit::Conflict, format!("cannot save {location}"), why))
 }
 
 /// Writes the changes in one transaction, or proposes them in one request.
@@ -159,7 +156,10 @@ async fn save(
 ) -> Result<Saved, Failure> {
     use v1::{expectation::Kind, transact_item::Change};
     let (mut items, mut actions) = (Vec::new(), Vec::new());
-    for (name, value) in draft.changes()? {
+    let changes = draft.changes()?;
+    changes.notes.iter().for_each(|note| session.out.note(note));
+    check_not_deleted(client, location, changes.values.keys().filter(|name| versions.contains_key(*name)).collect()).await?;
+    for (name, value) in changes.values {
         let version = versions.get(&name).copied();
         let action = match (&value, version) {
             (None, None) => continue,
@@ -206,20 +206,23 @@ async fn ask(
     draft: &Draft,
     versions: &mut Versions,
     current: Option<Versions>,
-    needs_approval: bool,
+    failure: &Failure,
 ) -> Choice {
-    let mut conflicts: Vec<String> = draft.changes().unwrap_or_default().into_keys().collect();
+    let needs_approval = *failure.cause() == Cause::ApprovalRequired;
+    let mut conflicts: Vec<String> = draft.changes().unwrap_or_default().values.into_keys().collect();
     conflicts.retain(|name| current.as_ref().is_some_and(|current| current.get(name) != versions.get(name)));
     let paths = several(&Vec::from_iter(conflicts.iter().map(|name| location.join(name))));
     let other = if needs_approval {
-        "(p)ropose it".to_owned()
+        ", (p)ropose it,".to_owned()
+    } else if failure.exit == Exit::Usage {
+        String::new()
     } else if conflicts.is_empty() {
-        "(r)etry".to_owned()
+        ", (r)etry,".to_owned()
     } else {
-        format!("(o)verwrite the other change to {paths}")
+        format!(", (o)verwrite the other change to {paths},")
     };
     loop {
-        output::to_stderr(&format!("Your edit is kept. (e)dit again, {other}, or (d)iscard it? [e]"));
+        output::to_stderr(&format!("Your edit is kept. (e)dit again{other} or (d)iscard it? [e]"));
         let Ok(Ok(Some(answer))) = tokio::task::spawn_blocking(terminal::read_visible).await else { return Choice::Discard };
         match answer.to_lowercase().as_str() {
             "" | "e" | "edit" => return Choice::Edit,

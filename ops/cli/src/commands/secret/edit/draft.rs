@@ -6,13 +6,9 @@ use zeroize::Zeroizing;
 
 use crate::{
     commands::location::Location,
-    documents::{
-        Flaw, Remark,
-        node::{Kind, Member, Node},
-        text, yaml, yaml_text,
-    },
+    documents::{Flaw, node::Node, text, yaml_text},
     exit::Failure,
-    transfer::check_brackets,
+    transfer::{Contents, edited},
     value::Plain,
 };
 
@@ -21,9 +17,17 @@ type Values = BTreeMap<String, Plain>;
 
 pub(super) struct Draft {
     pub(super) text: Zeroizing<Vec<u8>>,
+    location: Location,
     layout: Layout,
     /// What the unedited text reads as. An entry that still reads the same is never written.
     original: Values,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    /// The new values by name, and `None` for each removed entry.
+    pub(super) values: BTreeMap<String, Option<Plain>>,
+    pub(super) notes: Vec<String>,
 }
 
 #[derive(Clone, Copy)]
@@ -55,60 +59,53 @@ impl Draft {
             Some(Plain::Bytes(bytes)) => (Layout::Text { is_padded: true }, [bytes.as_slice(), b"\n"].concat()),
             None => (Layout::Text { is_padded: true }, Vec::new()),
         };
-        let original = layout.parse(&text).map_err(|flaw| refuse(flaw.to_string()))?;
-        Ok(Draft { text: Zeroizing::new(text), layout, original })
+        let original = Values::from_iter(layout.parse(&text, &values).map_err(|flaw| refuse(flaw.to_string()))?.entries);
+        Ok(Draft { text: Zeroizing::new(text), location: location.clone(), layout, original })
     }
 
     pub(super) fn file_name(&self) -> &'static str {
         if matches!(self.layout, Layout::Text { .. }) { "secret.txt" } else { "secrets.yaml" }
     }
 
-    /// The new values by name, and `None` for each removed entry.
-    pub(super) fn changes(&self) -> Result<BTreeMap<String, Option<Plain>>, Failure> {
+    pub(super) fn changes(&self) -> Result<Changes, Failure> {
         let unreadable = |flaw: Flaw| Failure::usage("cannot read the edited text", flaw.to_string(), "correct that line");
-        let edited = self.layout.parse(&self.text).map_err(unreadable)?;
-        if edited.is_empty() {
-            return Ok(BTreeMap::new());
+        let Contents { entries, remarks: mut notes } = self.layout.parse(&self.text, &self.original).map_err(unreadable)?;
+        if entries.is_empty() {
+            return Ok(Changes::default());
         }
-        let removed = self.original.keys().filter(|name| !edited.contains_key(*name)).map(|name| (name.clone(), None));
-        let written = edited.iter().filter(|(name, value)| self.original.get(*name) != Some(value));
-        Ok(written.map(|(name, value)| (name.clone(), Some(value.clone()))).chain(removed).collect())
+        let mut values: BTreeMap<String, Option<Plain>> = self.original.keys().map(|name| (name.clone(), None)).collect();
+        for (name, value) in entries {
+            let old = self.original.get(&name);
+            if old.is_some_and(|old| old.is_equivalent(&value)) {
+                values.remove(&name);
+            } else {
+                notes.extend(edited::review(&self.location.join(&name), old, &value).map_err(unreadable)?);
+                values.insert(name, Some(value));
+            }
+        }
+        Ok(Changes { values, notes })
     }
 }
 
 impl Layout {
-    fn parse(self, bytes: &[u8]) -> Result<Values, Flaw> {
-        let single = |value: Option<Plain>| value.map(|value| (String::new(), value)).into_iter().collect();
-        match self {
+    fn parse(self, bytes: &[u8], stored: &Values) -> Result<Contents, Flaw> {
+        let text = text::decode(bytes)?;
+        let value = match self {
+            Layout::Folder => return edited::folder(&text, stored),
+            Layout::Fields => {
+                let members = edited::members(&text)?;
+                (!members.is_empty()).then(|| Plain::fields(&members))
+            }
             Layout::Text { is_padded } => {
+                // A byte order mark comes from the editor, unless the stored value has one.
+                let keeps_mark = stored.get("").is_some_and(|value| proto_text::has_mark(&value.raw()));
+                let bytes = if keeps_mark && str::from_utf8(bytes).is_ok() { bytes } else { text.as_bytes() };
                 let unpadded = bytes.strip_suffix(b"\r\n").or_else(|| bytes.strip_suffix(b"\n")).unwrap_or(bytes);
-                Ok(single((!unpadded.is_empty()).then(|| Plain::bytes(if is_padded { unpadded } else { bytes }))))
+                (!unpadded.is_empty()).then(|| Plain::bytes(if is_padded { unpadded } else { bytes }))
             }
-            Layout::Fields => members(bytes).map(|members| single((!members.is_empty()).then(|| Plain::fields(&members)))),
-            Layout::Folder => {
-                let entry = |Member { name, line, column, value }| {
-                    Plain::from_node(&value).map(|value| (name, value)).map_err(|why| Flaw::new(line, column, why))
-                };
-                members(bytes)?.into_iter().map(entry).collect()
-            }
-        }
+        };
+        Ok(Contents { entries: Vec::from_iter(value.map(|value| (String::new(), value))), remarks: Vec::new() })
     }
-}
-
-fn members(bytes: &[u8]) -> Result<Vec<Member>, Flaw> {
-    let text = text::decode(bytes)?;
-    if text.lines().map(str::trim).all(|line| line.is_empty() || line.starts_with('#')) {
-        return Ok(Vec::new());
-    }
-    let (node, remarks) = yaml::read(&text)?;
-    if let Some((_, line)) = remarks.iter().find(|(remark, _)| *remark == Remark::Comment) {
-        return Err(Flaw::new(*line, 0, "` #` starts a comment, which would be lost: put the value in quotes, or remove it"));
-    }
-    let Kind::Members(members) = node.kind else {
-        return Err(Flaw::new(node.line, node.column, "expected NAME: value, with a space after the colon"));
-    };
-    members.iter().try_for_each(check_brackets)?;
-    Ok(members)
 }
 
 #[cfg(test)]
@@ -126,11 +123,11 @@ mod tests {
         #![proptest_config(seeded())]
 
         #[test]
-        fn a_folder_reads_back_exactly_and_only_the_edited_entry_is_written(stored in btree_map("[a-z0-9@:=,~./-]{1,8}", values(), 0..5)) {
+        fn a_folder_reads_back_exactly_and_only_the_edited_entry_is_written(stored in btree_map("[a-z0-9@:=,~.-][a-z0-9@:=,~./-]{0,7}", values(), 0..5)) {
             let mut draft = draft("app/", stored.clone());
             prop_assert!(stored.iter().all(|(name, value)| draft.original[name].is_equivalent(value)));
             draft.text.extend(b"NEW: 1.10\n");
-            prop_assert_eq!(draft.changes().unwrap(), BTreeMap::from([("NEW".to_owned(), Some(Plain::bytes("1.10")))]));
+            prop_assert_eq!(draft.changes().unwrap().values, BTreeMap::from([("NEW".to_owned(), Some(Plain::bytes("1.10")))]));
         }
     }
 
@@ -141,7 +138,19 @@ mod tests {
         for (stored, saved, expected) in cases {
             let mut draft = draft("key", [(String::new(), Plain::bytes(stored))].into());
             *draft.text = saved.into();
-            assert_eq!(draft.changes().unwrap().remove(""), expected.map(|text| Some(Plain::bytes(text))), "{saved:?}");
+            assert_eq!(draft.changes().unwrap().values.remove(""), expected.map(|text| Some(Plain::bytes(text))), "{saved:?}");
+        }
+    }
+
+    #[test]
+    fn what_an_editor_adds_to_a_value_is_removed_or_noted() {
+        for (saved, changed, noted) in
+            [("\u{feff}a b\nc\n", 0, 0), ("a b\nd\n", 1, 0), ("a b\nc\n\n", 1, 1), ("a b\r\nc\r\n", 1, 1)]
+        {
+            let mut draft = draft("key", [(String::new(), Plain::bytes("a b\nc"))].into());
+            *draft.text = saved.into();
+            let changes = draft.changes().unwrap();
+            assert_eq!((changes.values.len(), changes.notes.len()), (changed, noted), "{saved:?}");
         }
     }
 

@@ -17,11 +17,14 @@ use zeroize::Zeroizing;
 
 use crate::{
     exit::Failure,
+    input,
     process::{Child, Intent, Signals, exit_like},
 };
 
 /// Time for the editor to restore the terminal before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
+/// How much the text may grow: four times what one transaction can save, which leaves room for escapes and UTF-16.
+const GROWTH_BYTES_MAX: u64 = 16 << 20;
 /// Vim would keep text in its history, swap, undo and backup files, and obey a modeline in a value.
 const VIM_OPTIONS: [&str; 7] =
     ["-n", "-i", "NONE", "--cmd", "autocmd BufReadPre * set nomodeline", "-c", "set noundofile nobackup nowritebackup"];
@@ -75,7 +78,7 @@ impl Editor {
             let why = format!("the editor `{}` failed ({status})", self.command);
             return Err(Failure::usage("nothing was changed", why, "to use another editor, set VISUAL or EDITOR"));
         }
-        fs::read(&path).map(Zeroizing::new).map_err(failed)
+        input::read_file(&path, text.len() as u64 + GROWTH_BYTES_MAX)
     }
 
     pub(super) async fn unless_signalled<T>(&mut self, work: impl Future<Output = T>) -> T {

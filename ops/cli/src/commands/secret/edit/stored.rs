@@ -1,0 +1,113 @@
+//! What the cluster has where the user edits.
+
+use std::collections::BTreeMap;
+
+use proto_client::{Client, v1};
+
+use crate::{
+    commands::{
+        bulk,
+        location::Location,
+        permissions::{may, may_each},
+    },
+    exit::{Doing, Exit, Failure},
+    settings::Session,
+    value::Plain,
+};
+
+/// By name: the version that a write expects. Other names must not exist.
+pub(super) type Versions = BTreeMap<String, u64>;
+
+/// An expired secret has a version but no value, so that the user can replace it.
+pub(super) async fn load(
+    session: &Session,
+    client: &Client,
+    location: &Location,
+) -> Result<(Versions, BTreeMap<String, Plain>), Failure> {
+    let mut found = Vec::new();
+    if location.is_folder() {
+        let listing = location.list(client, false).await?;
+        let items = listing.values().map(bulk::listed_version).collect();
+        let values = bulk::read_permitted(session, client, &location.environment, items).await?;
+        for ((name, secret), value) in listing.into_iter().zip(values) {
+            found.push((name, value.map(|value| (secret.newest_version, value))));
+        }
+    } else {
+        match read(client, location).await {
+            Err(failure) if failure.exit == Exit::NotFound => {}
+            result => found.push((String::new(), result)),
+        }
+    }
+    let (mut versions, mut values, mut failed) = (Versions::new(), BTreeMap::new(), Vec::new());
+    for (name, result) in found {
+        match result {
+            Ok((version, value)) => {
+                versions.insert(name.clone(), version);
+                values.insert(name, value);
+            }
+            Err(failure) => match expired_version(&failure) {
+                Some(version) => {
+                    session
+                        .out
+                        .note(&format!("{} has expired and is not shown; enter a value to replace it", location.join(&name)));
+                    versions.insert(name, version);
+                }
+                None => failed.push(failure),
+            },
+        }
+    }
+    if versions.is_empty() && !failed.is_empty() {
+        return Err(failed.swap_remove(0));
+    }
+    failed.iter().for_each(|failure| session.out.note(&format!("{failure:#}; it is left as it is")));
+    Ok((versions, values))
+}
+
+/// The secrets that are not deleted. A value is read only if the caller may not list it.
+pub(super) async fn current_versions(client: &Client, location: &Location) -> Result<Versions, Failure> {
+    if location.is_folder() || may(client, &location.environment, &location.path, "list").await? {
+        let listing = location.list(client, false).await?;
+        return Ok(listing.into_iter().map(|(name, secret)| (name, secret.newest_version)).collect());
+    }
+    let version = match read(client, location).await {
+        Ok((version, _)) => version,
+        Err(failure) if failure.exit == Exit::NotFound || failure.why().contains(" deleted") => return Ok(Versions::new()),
+        Err(failure) => expired_version(&failure).ok_or(failure)?,
+    };
+    Ok(Versions::from([(String::new(), version)]))
+}
+
+/// Whether the caller may change any of these secrets, or add one. A rule that allows only certain new names is not found.
+pub(super) async fn is_writable(
+    client: &Client,
+    location: &Location,
+    versions: &Versions,
+    proposes: bool,
+) -> Result<bool, Failure> {
+    let paths: Vec<String> = versions.keys().map(|name| location.join(name)).collect();
+    let new = location.join(if location.is_folder() { "NAME" } else { "" });
+    let mut questions: Vec<(&str, &str)> = paths.iter().map(|path| (path.as_str(), "update")).collect();
+    if location.is_folder() || paths.is_empty() {
+        questions.push((new.as_str(), "create"));
+    }
+    for (capability, applies) in [("delete", location.is_folder()), ("promote", proposes)] {
+        if applies {
+            questions.push((paths.first().unwrap_or(&new).as_str(), capability));
+        }
+    }
+    // The first question usually settles it, and each one is recorded in the audit log.
+    let (path, capability) = questions.remove(0);
+    Ok(may(client, &location.environment, path, capability).await?
+        || may_each(client, &location.environment, questions).await?.contains(&true))
+}
+
+async fn read(client: &Client, location: &Location) -> Result<(u64, Plain), Failure> {
+    let request = v1::GetRequest { environment: location.environment.clone(), path: location.path.clone(), version: 0 };
+    let answer = client.secrets().get(request).await.doing(|| format!("read {location}"))?;
+    Ok((answer.version.unwrap_or_default().version, Plain::from(answer.value)))
+}
+
+/// From the refusal "PATH v3 expired at …", which needs no list permission.
+fn expired_version(failure: &Failure) -> Option<u64> {
+    failure.why().split_once(" expired at ")?.0.rsplit_once(" v")?.1.parse().ok()
+}
