@@ -23,9 +23,8 @@ use crate::{
     },
     exit::{Cause, Doing, Exit, Failure},
     input,
-    secret_path::relative,
     settings::Session,
-    transfer::{Form, several},
+    transfer::{Form, make_relative, several},
     value::Plain,
 };
 
@@ -207,15 +206,9 @@ impl Import {
         if contents.entries.is_empty() {
             session.out.warn(&format!("there are no names with values in {}", self.file));
         }
-        let mut seen = std::collections::HashSet::new();
         let mut entries = contents.entries;
-        for (name, _) in &mut entries {
-            *name = relative(name).to_owned();
-            if !seen.insert(name.clone()) {
-                let why = format!("{name} and /{name} are the same secret");
-                return Err(Failure::usage(format!("cannot import {}", self.file), why, "remove one of them"));
-            }
-        }
+        make_relative(&mut entries)
+            .map_err(|flaw| Failure::usage(format!("cannot import {}", self.file), flaw.reason, "remove one of them"))?;
         Ok(entries)
     }
 

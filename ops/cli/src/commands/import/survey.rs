@@ -149,7 +149,7 @@ impl Import {
 }
 
 /// The server takes no larger value.
-fn check_size(path: &str, plain: &Plain) -> Result<(), Failure> {
+pub(super) fn check_size(path: &str, plain: &Plain) -> Result<(), Failure> {
     let bytes = plain.raw().len();
     if bytes <= VALUE_BYTES_MAX {
         return Ok(());
@@ -159,7 +159,7 @@ fn check_size(path: &str, plain: &Plain) -> Result<(), Failure> {
 }
 
 /// Why the server takes no secret at this path: its rules for names, which `cluster-tests` hold against the server's own.
-fn flaw_of_path(path: &str) -> Option<&'static str> {
+pub(super) fn flaw_of_path(path: &str) -> Option<&'static str> {
     let legal = |sign: char| sign.is_ascii_alphanumeric() || "-_.@:=,+~".contains(sign);
     let segments: Vec<_> = path.split('/').collect();
     if path.len() > 512 || segments.len() > 32 {
