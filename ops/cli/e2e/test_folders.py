@@ -74,6 +74,19 @@ class Folders(CommandCase):
         self.assertIn("its required approvals differ", str(self.attempt("holdfast import --all all.json --dry-run")))
         self.assertIn("1 written, 0 unchanged, 1 skipped", self.sh("holdfast import --all all.json --skip-existing"))
 
+    def test_a_full_import_reports_changed_version_numbers_and_missing_protection(self):
+        for value in "123":
+            self.put("pay/key", value, "--max-versions 2")
+        self.put("pay/same", "1")
+        self.sh("holdfast change require $APP:pay/")
+        self.sh("holdfast export --all --prefix $APP | sed s/$APP/$APP-new/g > all.json")
+        for flag in ["--dry-run", "", "--skip-existing"]:
+            done = self.fails(0, "?version=", f"holdfast import --all all.json {flag}")
+            self.assertIn("pay/key: v2-v3 of the file are v1-v2 here", done.stdout)
+            self.assertNotIn("pay/same", done.stderr)
+            self.assertIn(f"holdfast change require {self.app}-new:pay/ --approvals 1", done.stderr)
+        self.fails(9, "incomplete", "sed 's|pay/same|a b|' all.json | holdfast import --all - --dry-run")
+
     def test_help_offers_nothing_that_is_refused(self):
         self.assertNotRegex(self.sh("holdfast export --help && holdfast secret move --help"), "csv|--if-version")
 

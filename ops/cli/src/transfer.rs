@@ -14,6 +14,7 @@ use std::{collections::HashSet, path::Path};
 use clap::ValueEnum;
 use zeroize::Zeroizing;
 
+pub(crate) use self::values::looks_unusable;
 use crate::{
     documents::{
         Flaw, Remark, Remarks, dotenv, has_reference, json, lines,

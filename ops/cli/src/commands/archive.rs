@@ -25,6 +25,10 @@ use crate::{
 pub(super) const FORMAT_VERSION: u32 = 1;
 /// Where the cluster stores the Vault API's settings, and the secrets of its additional mounts.
 pub(super) const VAULT_ENVIRONMENT: &str = "vault";
+pub(super) const NEVER_INCLUDED: &str = "logins, groups and tokens; transit, PKI and SSH keys; the audit log; other settings, \
+    such as the approval rules of protected folders, rotation schedules, value rules, stores, pipelines and Vault mounts";
+/// Begins each sentence of `not_included` about a protected folder. Earlier releases would refuse a new member.
+pub(super) const PROTECTION: &str = "the approval rule of the protected folder";
 
 #[derive(Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]

@@ -36,6 +36,11 @@ pub(super) fn check(plain: &Plain, line: usize) -> Result<(), Flaw> {
     reason.map_or(Ok(()), |reason| Err(Flaw::new(line, 0, reason)))
 }
 
+/// Whether the value is masked, or [`check`] would refuse it.
+pub(crate) fn looks_unusable(plain: &Plain) -> bool {
+    check(plain, 0).is_err() || remarks_with_references(plain, 0).contains(&(Remark::Masked, 0))
+}
+
 fn has_lost_lines(text: &str) -> Option<String> {
     let is_on_one_line = text.starts_with("-----BEGIN ") && text.contains("----- ") && !text.trim_end().contains('\n');
     let reason = "this PEM key has no line breaks: write it on several lines, after `|` in YAML or in quotes in dotenv";

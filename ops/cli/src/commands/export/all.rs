@@ -7,7 +7,9 @@ use proto_client::{Client, v1};
 use crate::{
     commands::{
         all_below,
-        archive::{Archive, Environment, FORMAT_VERSION, Policy, Role, Secret, VAULT_ENVIRONMENT, Version},
+        archive::{
+            Archive, Environment, FORMAT_VERSION, NEVER_INCLUDED, PROTECTION, Policy, Role, Secret, VAULT_ENVIRONMENT, Version,
+        },
         bulk,
         location::Location,
         permissions::{listable_environments, may},
@@ -20,8 +22,6 @@ use crate::{
 };
 
 const GAPS_SHOWN_MAX: usize = 10;
-const NEVER_INCLUDED: &str = "logins, groups and tokens; transit, PKI and SSH keys; the audit log; other settings, such as \
-    rotation schedules, value rules, stores, pipelines and Vault mounts";
 
 #[derive(Default)]
 pub(super) struct Collection {
@@ -51,6 +51,7 @@ impl Collection {
                 None => all.gaps.push(format!("the environment {name}: no list permission")),
             }
         }
+        all.name_protected_folders(client).await?;
         match only {
             Some(only) if all.secret_count() == 0 => {
                 let failure = Failure::new(Exit::NotFound, "nothing was exported", format!("{only} has no secrets"));
@@ -137,6 +138,24 @@ impl Collection {
         }
         if name != VAULT_ENVIRONMENT || !secrets.is_empty() {
             self.archive.environments.push(Environment { name, description, approvals, emergency_approvals, secrets });
+        }
+        Ok(())
+    }
+
+    /// Names the rules that cover exported secrets, so that an import can warn that they are missing.
+    async fn name_protected_folders(&mut self, client: &Client) -> Result<(), Failure> {
+        let answer = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
+        let rules = match answer.doing(|| "list the protected folders".to_owned()) {
+            Err(failure) if !bulk::is_fatal(&failure) => return Ok(()),
+            answer => answer?.rules,
+        };
+        for v1::ChangeRule { environment, folder, approvals, exceptions, .. } in rules {
+            let exported = self.archive.environments.iter().find(|exported| exported.name == environment);
+            if exported.is_some_and(|exported| exported.secrets.iter().any(|secret| secret.path.starts_with(&folder))) {
+                let mut command = format!("holdfast change require {environment}:{folder} --approvals {approvals}");
+                command.extend(exceptions.iter().map(|name| format!(" --exclude {name}")));
+                self.archive.not_included.push(format!("{PROTECTION} {environment}:{folder}; `{command}` sets it"));
+            }
         }
         Ok(())
     }

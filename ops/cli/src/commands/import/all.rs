@@ -1,5 +1,6 @@
 //! `holdfast import --all`. Each item is compared with the cluster before it is written, so a second run completes an interrupted one.
 
+mod numbers;
 mod secret;
 
 use std::collections::BTreeMap;
@@ -12,7 +13,7 @@ use tonic::Code;
 use super::{Import, vault, writer};
 use crate::{
     commands::{
-        archive::{Archive, Environment, Policy, Role, VAULT_ENVIRONMENT},
+        archive::{Archive, Environment, NEVER_INCLUDED, PROTECTION, Policy, Role, VAULT_ENVIRONMENT},
         bulk, expectation,
         location::environments,
     },
@@ -20,6 +21,7 @@ use crate::{
     input,
     output::mask::harmless,
     settings::Session,
+    transfer::{looks_unusable, several},
 };
 
 enum Outcome {
@@ -37,7 +39,10 @@ struct Importer<'a> {
 
 /// What became of each item, by its description.
 #[derive(Default)]
-struct Report(Vec<(String, Result<Outcome, Failure>)>);
+struct Report {
+    outcomes: Vec<(String, Result<Outcome, Failure>)>,
+    renumbered: BTreeMap<String, String>,
+}
 
 pub(super) async fn run(session: &Session, options: &Import) -> Result<(), Failure> {
     let archive = Archive::parse(&input::text(&options.file)?)?;
@@ -55,8 +60,10 @@ pub(super) async fn run(session: &Session, options: &Import) -> Result<(), Failu
             let in_flight = writer::concurrency(versions.filter_map(|version| version.value.as_ref()));
             let mut outcomes = stream::iter(&environment.secrets).map(|secret| importer.secret(name, secret)).buffered(in_flight);
             let mut secrets = environment.secrets.iter();
-            while let Some((outcome, secret)) = outcomes.next().await.zip(secrets.next()) {
-                report.add(format!("{name}:{}", secret.path), outcome)?;
+            while let Some(((outcome, renumbered), secret)) = outcomes.next().await.zip(secrets.next()) {
+                let item = format!("{name}:{}", secret.path);
+                report.renumbered.extend(renumbered.map(|how| (item.clone(), how)));
+                report.add(item, outcome)?;
             }
         }
     }
@@ -66,7 +73,27 @@ pub(super) async fn run(session: &Session, options: &Import) -> Result<(), Failu
     for role in &archive.roles {
         report.add(format!("role {}", role.name), importer.role(role).await)?;
     }
+    report_omissions(session, &archive);
     report.show(session, options.dry_run)
+}
+
+/// An export is an exact copy, so a value that other imports refuse only gets a note.
+fn report_omissions(session: &Session, archive: &Archive) {
+    let mut unusable = Vec::new();
+    for environment in &archive.environments {
+        for secret in &environment.secrets {
+            if secret.versions.last().and_then(|version| version.value.as_ref()).is_some_and(looks_unusable) {
+                unusable.push(format!("{}:{}", environment.name, secret.path));
+            }
+        }
+    }
+    if !unusable.is_empty() {
+        session.out.note(&format!("these values look encrypted, masked or damaged in the file: {}", several(&unusable)));
+    }
+    session.out.note(&format!("not imported: {NEVER_INCLUDED}"));
+    for omission in archive.not_included.iter().filter(|omission| omission.starts_with(PROTECTION)) {
+        session.out.warn(&format!("not imported: {}", harmless(omission)));
+    }
 }
 
 impl Importer<'_> {
@@ -166,7 +193,7 @@ impl Report {
                 Err(failure.next("run the same command again; until it finishes, some secrets may have an older value"))
             }
             outcome => {
-                self.0.push((item, outcome));
+                self.outcomes.push((item, outcome));
                 Ok(())
             }
         }
@@ -174,7 +201,7 @@ impl Report {
 
     fn show(&self, session: &Session, dry_run: bool) -> Result<(), Failure> {
         let (mut counts, mut items, mut lines) = (BTreeMap::<&str, usize>::new(), Vec::new(), Vec::new());
-        for (item, outcome) in &self.0 {
+        for (item, outcome) in &self.outcomes {
             let (done, reason) = match outcome {
                 Ok(Outcome::Written) => ("written", None),
                 Ok(Outcome::Unchanged) => ("unchanged", None),
@@ -182,9 +209,11 @@ impl Report {
                 Err(failure) => ("failed", Some(failure.why())),
             };
             *counts.entry(done).or_default() += 1;
-            items.push(json!({ "item": item, "done": done, "reason": reason }));
+            let renumbered = self.renumbered.get(item);
+            items.push(json!({ "item": item, "done": done, "reason": reason, "renumbered": renumbered }));
             lines.extend(reason.map(|why| format!("{done}: {item}: {why}")));
             lines.extend((dry_run && done == "written").then(|| format!("would write {item}")));
+            lines.extend(renumbered.map(|how| format!("renumbered: {item}: {how}")));
         }
         let [written, unchanged, skipped, failed] =
             ["written", "unchanged", "skipped", "failed"].map(|done| counts.remove(done).unwrap_or(0));
@@ -193,11 +222,17 @@ impl Report {
         let document =
             json!({ "dry_run": dry_run, "written": written, "unchanged": unchanged, "skipped": skipped, "items": items });
         session.out.show(&document, |out| lines.iter().try_for_each(|line| writeln!(out, "{}", harmless(line))))?;
+        if !self.renumbered.is_empty() {
+            let names = several(&Vec::from_iter(self.renumbered.keys()));
+            session
+                .out
+                .warn(&format!("the version numbers of {names} differ from the file's: update references that use ?version="));
+        }
         if failed == 0 {
             return Ok(());
         }
         let failure =
-            Failure::new(Exit::Partial, "the import is incomplete", format!("{failed} of {} items failed", self.0.len()));
+            Failure::new(Exit::Partial, "the import is incomplete", format!("{failed} of {} items failed", self.outcomes.len()));
         Err(failure.next("fix the causes and run it again; for items that exist, add --overwrite or --skip-existing"))
     }
 }

@@ -72,6 +72,7 @@ struct Way {
     overwrite: bool,
     /// Policies that deny something, and that Holdfast refuses.
     untaken: RefCell<BTreeSet<String>>,
+    renumbered: RefCell<BTreeSet<String>>,
 }
 
 impl Vault {
@@ -88,7 +89,7 @@ impl Vault {
         let Found { mut areas, lacking, environment } =
             mounts::find(&source, &target, session.without_project().environment().ok()).await?;
         let target = target.within(environment.as_deref());
-        let way = Way { target, source, overwrite: self.overwrite, untaken: RefCell::default() };
+        let way = Way { target, source, overwrite: self.overwrite, untaken: RefCell::default(), renumbered: RefCell::default() };
 
         let outlook = Ledger::new(&session.out, session.out.progress(0, "looking"));
         lacking.iter().try_for_each(|(what, why)| outlook.lacks(what, why))?;
@@ -113,6 +114,9 @@ impl Vault {
         }
         way.target.take_warnings().iter().try_for_each(|(what, why)| done.lacks(what, why))?;
         done.show("done")?;
+        for path in way.renumbered.take() {
+            session.out.warn(&format!("the version numbers of {path} differ from Vault's: update clients that pin a version"));
+        }
         tell_newcomers(session, &newcomers.into_inner());
         if done.left() == 0 && outlook.differences() + done.differences() == 0 {
             return Ok(());
@@ -190,11 +194,17 @@ impl Way {
     }
 
     fn secrets<'a>(&'a self, area: &'a Area) -> Secrets<'a> {
-        Secrets { source: &self.source, target: &self.target, mount: &area.at, overwrite: self.overwrite }
+        Secrets {
+            source: &self.source,
+            target: &self.target,
+            mount: &area.at,
+            overwrite: self.overwrite,
+            renumbered: &self.renumbered,
+        }
     }
 
     fn documents<'a>(&'a self, area: &'a Area, kind: Kind) -> Documents<'a> {
-        let Way { source, target, overwrite, untaken } = self;
+        let Way { source, target, overwrite, untaken, .. } = self;
         Documents { source, target, kind, at: &area.at, overwrite: *overwrite, untaken }
     }
 

@@ -3,18 +3,29 @@
 use jiff::Timestamp;
 use proto_client::v1;
 
-use super::{Importer, Outcome, optional};
+use super::{Importer, Outcome, numbers::Numbers, optional};
 use crate::{
     commands::{
         archive::{Metadata, Secret, Version},
         bulk, expectation,
+        import::{survey, warn_of_empty},
     },
     exit::{Doing, Exit, Failure},
     value::Plain,
 };
 
 impl Importer<'_> {
-    pub(super) async fn secret(&self, environment: &str, secret: &Secret) -> Result<Outcome, Failure> {
+    /// Also describes changed version numbers, even if only some versions were written.
+    pub(super) async fn secret(&self, environment: &str, secret: &Secret) -> (Result<Outcome, Failure>, Option<String>) {
+        let mut numbers = Numbers::default();
+        let outcome = self.reconcile(environment, secret, &mut numbers).await;
+        (outcome, numbers.describe())
+    }
+
+    async fn reconcile(&self, environment: &str, secret: &Secret, numbers: &mut Numbers) -> Result<Outcome, Failure> {
+        if let Some(why) = survey::flaw_of_path(&secret.path) {
+            return Err(Failure::new(Exit::Usage, "cannot import it", why));
+        }
         let now = Timestamp::now();
         let is_usable = |version: &&Version| version.value.is_some() && version.expires.is_none_or(|end| end > now);
         // Otherwise an older value would become the current one.
@@ -25,11 +36,12 @@ impl Importer<'_> {
         let request = v1::HistoryRequest { environment: environment.to_owned(), path: secret.path.clone() };
         let history = optional(self.client.secrets().history(request).await).doing(|| format!("find {}", secret.path))?;
         let Some(current) = history.and_then(|history| history.secret) else {
-            return self.write(environment, secret, &versions, None).await;
+            return self.write(environment, secret, &versions, None, numbers).await;
         };
         let value = self.current_value(environment, &current).await?;
         let is_current = |version: &Version| value.as_ref().zip(version.value.as_ref()).is_some_and(|(a, b)| a.is_equivalent(b));
         let has_same_metadata = Metadata::from(current.clone()) == secret.metadata;
+        let imported_earlier = versions.iter().map(|version| version.version).zip(1..=current.newest_version);
         if let Some(([.., last_written], rest @ [_, ..])) = versions.split_at_checked(current.newest_version as usize)
             && is_current(last_written)
             && has_same_metadata
@@ -38,7 +50,14 @@ impl Importer<'_> {
                 let why = "it has only the older versions of the file; an import without --skip-existing adds the others";
                 return Err(Failure::new(Exit::Conflict, "cannot import it", why));
             }
-            return self.write(environment, secret, rest, Some(&current)).await;
+            numbers.pairs.extend(imported_earlier);
+            return self.write(environment, secret, rest, Some(&current), numbers).await;
+        }
+        // An interrupted run has reported nothing, so this one reports what that one wrote.
+        if is_current(newest) && current.newest_version == versions.len() as u64 {
+            numbers.pairs.extend(imported_earlier);
+        } else if is_current(newest) {
+            numbers.pairs.push((newest.version, current.newest_version));
         }
         let (why, missing) = match (is_current(newest), has_same_metadata) {
             (true, true) => return Ok(Outcome::Unchanged),
@@ -46,10 +65,15 @@ impl Importer<'_> {
             _ if current.deleted => ("it exists, and is deleted", Some(newest)),
             _ => ("it exists with another value", Some(newest)),
         };
-        match self.keep_existing(why) {
-            Some(kept) => kept,
-            None => self.write(environment, secret, missing.as_slice(), Some(&current)).await,
+        if let Some(kept) = self.keep_existing(why) {
+            return kept;
         }
+        if newest.value.as_ref().is_some_and(Plain::is_empty) && value.as_ref().is_some_and(|value| !value.is_empty()) {
+            warn_of_empty(self.session, &[secret.path.as_str()]);
+        }
+        let outcome = self.write(environment, secret, missing.as_slice(), Some(&current), numbers).await?;
+        numbers.has_other_history = missing.is_some() && newest.version > 1;
+        Ok(outcome)
     }
 
     /// `None` if it is deleted or has expired.
@@ -68,12 +92,15 @@ impl Importer<'_> {
         secret: &Secret,
         versions: &[&Version],
         current: Option<&v1::SecretSummary>,
+        numbers: &mut Numbers,
     ) -> Result<Outcome, Failure> {
-        if self.options.dry_run {
-            return Ok(Outcome::Written);
-        }
         let path = &secret.path;
         let (mut newest, mut expires_at_ms) = current.map_or((0, 0), |current| (current.newest_version, current.expires_at_ms));
+        if self.options.dry_run {
+            versions.iter().filter_map(|version| version.value.as_ref()).try_for_each(|value| survey::check_size(path, value))?;
+            numbers.pairs.extend(versions.iter().map(|version| version.version).zip(newest + 1..));
+            return Ok(Outcome::Written);
+        }
         // Sending unchanged metadata could need the metadata permission.
         let is_described = current.is_some_and(|current| Metadata::from(current.clone()) == secret.metadata);
         let mut metadata = if is_described { v1::Metadata::default() } else { secret.metadata.clone().into() };
@@ -89,6 +116,7 @@ impl Importer<'_> {
             };
             match self.client.secrets().put(request).await.doing(|| format!("write {path}")) {
                 Ok(answer) => {
+                    numbers.pairs.push((version.version, answer.version));
                     answer.warning_text(path).iter().for_each(|warning| self.session.out.warn(warning));
                     (newest, expires_at_ms, metadata) = (answer.version, answer.expires_at_ms, v1::Metadata::default());
                 }

@@ -1,5 +1,7 @@
 //! Secrets with their versions, from one mount to the one of the same name.
 
+use std::{cell::RefCell, collections::BTreeSet};
+
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -23,6 +25,8 @@ pub(super) struct Secrets<'a> {
     pub(super) mount: &'a str,
     /// Whether Vault's value is put where another one stands.
     pub(super) overwrite: bool,
+    /// Collects the overwritten secrets, whose version numbers mean other values than in Vault.
+    pub(super) renumbered: &'a RefCell<BTreeSet<String>>,
 }
 
 /// What an import would do with a secret, and what of it would not come along.
@@ -205,6 +209,7 @@ impl Secrets<'_> {
         let Some(value) = value else {
             return Ok(Fate::Left("its newest version is deleted in Vault, and has a value here".into()));
         };
+        self.renumbered.borrow_mut().insert(format!("{}{path}", self.mount));
         if ours.is_live(ours.newest) && self.value(self.target, path, ours.newest).await?.as_ref() == Some(&value) {
             return Ok(Fate::There);
         }
