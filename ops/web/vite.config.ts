@@ -11,7 +11,7 @@ export default defineConfig({
   },
   plugins: [
     {
-      // Vite includes its preloader even with `modulePreload: false`. The only dynamic import has nothing to preload.
+      // Vite includes its preloader even with `modulePreload: false`. The dynamic imports have nothing to preload.
       name: "no-preloader",
       transform: (_code, id) => (id === "\0vite/preload-helper.js" ? "export const __vitePreload = (load) => load();" : null),
     },

@@ -14,10 +14,11 @@ use std::io::Write;
 use std::sync::LazyLock;
 
 /// URL path, content type and contents. The names carry no hash, so nodes of different releases can stand behind one load balancer.
-const FILES: [(&str, &str, &[u8]); 5] = [
+const FILES: [(&str, &str, &[u8]); 6] = [
     ("/ui/", "text/html; charset=utf-8", include_bytes!("../../../../ops/web/dist/index.html")),
     ("/ui/app.js", "text/javascript; charset=utf-8", include_bytes!("../../../../ops/web/dist/app.js")),
     ("/ui/qr.js", "text/javascript; charset=utf-8", include_bytes!("../../../../ops/web/dist/qr.js")),
+    ("/ui/reader.js", "text/javascript; charset=utf-8", include_bytes!("../../../../ops/web/dist/reader.js")),
     ("/ui/app.css", "text/css; charset=utf-8", include_bytes!("../../../../ops/web/dist/app.css")),
     ("/ui/icon.svg", "image/svg+xml", include_bytes!("../../../../ops/web/dist/icon.svg")),
 ];

@@ -256,3 +256,21 @@ proptest! {
         comes_back(Form::Dotenv, entries.into_iter().collect())?;
     }
 }
+
+/// The web UI is tested with the same file. A vector without `secrets` must be refused, and one without `note` must get none.
+#[test]
+fn the_test_vectors_are_read_as_in_the_web_ui() {
+    let vectors: Vec<serde_json::Value> = serde_json::from_str(include_str!("vectors.json")).unwrap();
+    for vector in vectors {
+        let text = vector["text"].as_str().unwrap();
+        let form = if text.starts_with('{') { Form::Json } else { Form::Dotenv };
+        let Some(secrets) = vector["secrets"].as_object() else {
+            assert!(!form.parse(text).is_ok_and(|mut contents| make_relative(&mut contents.entries).is_ok()), "{text:?}");
+            continue;
+        };
+        let Contents { mut entries, remarks } = read(form, text);
+        make_relative(&mut entries).unwrap();
+        assert_eq!(entries, Vec::from_iter(secrets.iter().map(|(name, value)| (name.clone(), plain(value)))), "{text:?}");
+        assert!(vector["note"].as_str().map_or(remarks.is_empty(), |note| remarks.concat().contains(note)), "{text:?}");
+    }
+}

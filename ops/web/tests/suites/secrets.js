@@ -106,12 +106,13 @@ scenario("files are imported as people save them, or refused with the cause", as
   }
   await tab.click("Import");
   await tab.fill({ Folder: "utf8" });
+  await choose(Buffer.from("A=pass #word"));
+  await tab.sees("the rest is a comment");
   const refusals = [
     ["A=1\nA=2", "Line 2: A appears twice"],
-    ["A=pass#word", "may be a comment"],
     ['A="open', "unbalanced"],
     ["A=“curly”", "not plain quotes"],
-    ['A="C:\\data"', "unknown escape"],
+    ['A="C:\\new"', "literal backslashes"],
     ["a: 1", "For YAML and CSV"],
     ['{"A": 1, "A": 2}', 'The name "A" appears twice'],
     [Buffer.from("A=Köln", "latin1"), "is not UTF-8"],

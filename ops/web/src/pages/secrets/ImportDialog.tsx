@@ -3,9 +3,10 @@ import { api, change } from "../../api/client";
 import { useViewer } from "../../api/session";
 import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
 import { Checkbox, Field, formValues, type FormValues } from "../../components/Form";
+import { Notice } from "../../components/Layout";
 import { Tags } from "../../components/Text";
 import { count } from "../../lib/format";
-import { parseImport, readText, withExistingNames } from "../../lib/import";
+import { canonical, readImport, withExistingNames } from "../../lib/import";
 import type { Value } from "../../lib/values";
 import { loadListing, type Listing } from "./listing";
 import { readMany } from "./read-many";
@@ -24,34 +25,37 @@ async function existingPaths(environment: string): Promise<string[]> {
   return last.entries.map(({ secret }) => secret.path);
 }
 
-async function read(form: FormValues, existing: string[]): Promise<Imported[]> {
+async function read(form: FormValues, existing: string[]): Promise<[secrets: Imported[], notes: string[]]> {
   const file = form.file("file");
   if (file && form.text("text")) throw new Error("Choose a file or paste text, not both.");
   const prefix = form.text("folder").replace(/([^/])$/, "$1/");
   const names = new Set(existing.filter((path) => path.startsWith(prefix)).map((path) => path.slice(prefix.length)));
-  const secrets = withExistingNames(parseImport(file ? await readText(file) : form.raw("text")), names);
-  return secrets.map(([name, value]) => ({ path: prefix + name, value, exists: names.has(name) }));
+  const { secrets, notes } = await readImport(file ?? new Blob([form.raw("text")]));
+  const named = withExistingNames(secrets, names);
+  return [named.map(([name, value]) => ({ path: prefix + name, value, exists: names.has(name) })), notes];
 }
 
 async function unchangedAmong(environment: string, secrets: Imported[]): Promise<Imported[]> {
   const paths = secrets.map(({ path }) => path);
   const stored = await readMany(environment, paths);
-  return secrets.filter(({ value }, index) => JSON.stringify(stored[index]?.found?.value) === JSON.stringify(value));
+  return secrets.filter(({ value }, index) => canonical(stored[index]?.found?.value) === canonical(value));
 }
 
 export function ImportDialog({ environment, folder }: { environment: string; folder: string }) {
   const [paths, setPaths] = useState<string[]>([]);
+  const [notes, setNotes] = useState<string[]>([]);
   const { may, reads } = useViewer();
   const list = async () => (may("list", environment) ? existingPaths(environment) : []);
   const listed = useRef<Promise<string[]> | undefined>(undefined);
   async function preview(form: HTMLFormElement | null) {
     const existing = await (listed.current ??= list().catch(() => []));
-    const secrets = form ? await read(formValues(form), existing).catch(() => []) : [];
+    const [secrets = [], found = []] = form ? await read(formValues(form), existing).catch(() => []) : [];
+    setNotes(found);
     setPaths(secrets.map(({ path }) => path));
   }
   async function submit(form: FormValues, propose?: Propose) {
     const expect = form.has("overwrite") ? undefined : { absent: true };
-    const secrets = await read(form, await list());
+    const [secrets] = await read(form, await list());
     const comparable = secrets.filter(({ path, exists }) => exists && !expect && reads(environment, path));
     const unchanged = await unchangedAmong(environment, comparable);
     const items = secrets.filter((one) => !unchanged.includes(one)).map(({ path, value }) => ({ path, expect, put: { value } }));
@@ -82,6 +86,13 @@ export function ImportDialog({ environment, folder }: { environment: string; fol
         <p>
           {count(paths.length, "secret")}: <Tags items={paths} />
         </p>
+      )}
+      {notes.length > 0 && (
+        <Notice tone="warn" title="Check these values">
+          {notes.map((note) => (
+            <p key={note}>{note}</p>
+          ))}
+        </Notice>
       )}
     </ChangeDialog>
   );
