@@ -34,7 +34,7 @@ pub struct SecretId(pub u64);
 pub struct BadName {
     /// What it should have been.
     pub kind: String,
-    /// The text, cut and escaped.
+    /// The text, cut and escaped. Only its length, where it may be a misplaced secret.
     pub quoted: String,
     /// The rule it breaks.
     pub why: String,
@@ -46,6 +46,11 @@ fn bad(kind: &'static str, text: &str, why: &str) -> BadName {
         end -= 1;
     }
     BadName { kind: kind.into(), quoted: format!("{:?}", &text[..end]), why: why.into() }
+}
+
+/// As `bad`, for the places where people paste secrets by mistake.
+pub(crate) fn bad_unquoted(kind: &'static str, text: &str, why: &str) -> BadName {
+    BadName { kind: kind.into(), quoted: format!("of length {}", text.len()), why: why.into() }
 }
 
 /// Parses a name from the decoder's own bytes, without a copy in between.
@@ -223,7 +228,7 @@ fn check_environment(text: &str) -> Result<(), BadName> {
     let fits = text.len() <= limits::NAME_BYTES_MAX
         && text.starts_with(|first: char| first.is_ascii_lowercase())
         && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
-    if fits { Ok(()) } else { Err(bad("environment", text, "use 1 to 63 of a-z, 0-9 and -, starting with a letter")) }
+    if fits { Ok(()) } else { Err(bad_unquoted("environment", text, "use 1 to 63 of a-z, 0-9 and -, starting with a letter")) }
 }
 
 fn check_name(kind: &'static str, text: &str) -> Result<(), BadName> {
@@ -304,15 +309,15 @@ fn check_serial(text: &str) -> Result<(), BadName> {
 
 fn check_path(text: &str) -> Result<(), BadName> {
     if text.is_empty() || text.len() > limits::PATH_BYTES_MAX {
-        return Err(bad("path", text, "use 1 to 512 bytes"));
+        return Err(bad_unquoted("path", text, "use 1 to 512 bytes"));
     }
     let mut segments = 0;
     for segment in text.split('/') {
         segments += 1;
-        check_segment(segment).map_err(|why| bad("path", text, why))?;
+        check_segment(segment).map_err(|why| bad_unquoted("path", text, why))?;
     }
     if segments > limits::PATH_SEGMENTS_MAX {
-        return Err(bad("path", text, "use at most 32 segments"));
+        return Err(bad_unquoted("path", text, "use at most 32 segments"));
     }
     Ok(())
 }

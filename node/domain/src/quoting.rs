@@ -2,14 +2,55 @@
 //!
 //! People paste a token where its accessor belongs, and a file of keys where a path belongs. What is refused for it stands in the
 //! journal for ever, so the text of it may not.
+//!
+//! A path or environment name that does not parse may be any secret, so none of it is quoted. The parsers' errors give only
+//! its length, and whatever records or echoes unparsed text passes it through a function of this module.
 
 use crate::event::Event;
+use crate::folder::Folder;
 use crate::guard::GuardEvent;
 use crate::identity::IdentityEvent;
+use crate::ids::EnvironmentName;
 use crate::limits;
 use crate::recovery::RecoveryEvent;
 use crate::rejection::Rejection;
 pub use crate::token_text::{holds_token, without_tokens};
+use crate::vault_paths::folder_to_holdfast;
+
+/// Replaces text that does not parse. No path or name begins like this.
+pub const PLACEHOLDER: &str = "[redacted]";
+
+/// The text, if it is empty, a path or a folder. A folder may be written as `app/*`.
+#[must_use]
+pub fn path_or_placeholder(text: &str) -> &str {
+    let folder = text.strip_suffix('*').filter(|stem| stem.is_empty() || stem.ends_with('/'));
+    if Folder::parse(folder.unwrap_or(text)).is_ok() { text } else { PLACEHOLDER }
+}
+
+/// The same for a path of the Vault API, which can have any character.
+#[must_use]
+pub fn vault_path_or_placeholder(text: &str) -> &str {
+    if Folder::parse(&folder_to_holdfast(text)).is_ok() { text } else { path_or_placeholder(text) }
+}
+
+/// The text, if it is empty or could be the name of an environment.
+#[must_use]
+pub fn environment_or_placeholder(text: &str) -> &str {
+    if text.is_empty() || EnvironmentName::parse(text).is_ok() { text } else { PLACEHOLDER }
+}
+
+/// The text, if a path could begin with it. Otherwise it matches nothing, and neither does the placeholder.
+///
+/// # Errors
+/// If it is longer than any path.
+pub fn prefix_or_placeholder(text: &str) -> Result<String, Rejection> {
+    if text.len() > limits::PATH_BYTES_MAX {
+        return Err(Rejection::invalid(format!("a prefix is at most {} bytes", limits::PATH_BYTES_MAX)));
+    }
+    // `app/.` is not a path, but `app/.env` begins with it.
+    let prefix = if Folder::parse(&format!("{text}x")).is_ok() { text } else { path_or_placeholder(text) };
+    Ok(prefix.to_owned())
+}
 
 impl Rejection {
     /// The refusal as it is told and recorded: none of its texts is long, and none holds a token.

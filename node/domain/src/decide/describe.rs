@@ -5,7 +5,7 @@ use crate::command::{Command, Upkeep};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::operation::Operation;
-use crate::quoting::without_tokens;
+use crate::quoting::{path_or_placeholder, without_tokens};
 
 /// As `describe`, and bounded: a request that does not parse, or asks for too much, may quote anything.
 pub(super) fn describe_briefly(command: &Command) -> (Operation, String, String) {
@@ -70,7 +70,11 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::DeleteRole { name } => system(Operation::RoleDelete, name.to_string()),
         C::TestPolicy(question) => {
             let environment = question.environment.as_ref().map(ToString::to_string).unwrap_or_default();
-            (Operation::PolicyTest, environment, format!("{} {}", question.capability.word(), question.subject))
+            (
+                Operation::PolicyTest,
+                environment,
+                format!("{} {}", question.capability.word(), path_or_placeholder(&question.subject)),
+            )
         }
         C::SimulatePolicy { name, .. } => system(Operation::PolicySimulate, name.to_string()),
         C::Keys(command) => command.describe(),

@@ -15,7 +15,7 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::policy::acl::{DEFAULT_POLICY, Scope};
 use crate::policy::{Capability, Question, ROOT, Rule, Whom};
-use crate::quoting::without_tokens;
+use crate::quoting::{path_or_placeholder, without_tokens};
 use crate::rejection::Rejection;
 use crate::state::acl::Delegation;
 use crate::token::Token;
@@ -125,7 +125,7 @@ impl Desk<'_> {
         if let Whom::Holder { policies, roles } = &question.whom {
             check_counts(policies, roles)?;
         }
-        let subject = format!("{} {} as {}", question.capability.word(), question.subject, question.whom);
+        let subject = format!("{} {} as {}", question.capability.word(), path_or_placeholder(&question.subject), question.whom);
         let subject = limits::cut(without_tokens(subject), limits::TEXT_BYTES_MAX);
         let environment = question.environment.clone();
         Ok((vec![Event::Observed { operation: Operation::PolicyTest, environment, subject }], Answer::Done))

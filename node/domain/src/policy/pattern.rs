@@ -1,6 +1,6 @@
 //! Which paths a rule is about.
 
-use crate::ids::check_segment;
+use crate::ids::{bad_unquoted, check_segment};
 use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
@@ -22,10 +22,7 @@ impl PathPattern {
     /// # Errors
     /// When it has a `*` elsewhere than at its end, an empty segment, or is too long.
     pub fn parse(text: &str) -> Result<PathPattern, Rejection> {
-        let wrong = |why: &str| {
-            let quoted: String = text.chars().take(limits::QUOTE_BYTES_MAX / 4).collect();
-            Rejection::invalid(format!("path pattern {quoted:?}: {why}"))
-        };
+        let wrong = |why: &str| Rejection::from(bad_unquoted("path pattern", text, why));
         if text.is_empty() || text.len() > limits::PATH_BYTES_MAX {
             return Err(wrong("use 1 to 512 bytes; * matches every path"));
         }

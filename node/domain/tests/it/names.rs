@@ -40,7 +40,7 @@ fn a_serial_number_is_bytes_with_colons() {
 
 #[test]
 fn an_error_about_a_name_quotes_a_bounded_piece_of_it() {
-    let error = SecretPath::parse(&"é".repeat(1000)).unwrap_err();
+    let error = IdentityName::parse(&"é".repeat(1000)).unwrap_err();
     assert!(error.to_string().len() < 400, "{error}");
 }
 

@@ -11,7 +11,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::header::{CACHE_CONTROL, CONNECTION, X_CONTENT_TYPE_OPTIONS};
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, Version};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use body::Refused;
@@ -90,12 +90,13 @@ impl Plain {
     }
 }
 
-async fn unknown(uri: Uri) -> Response<tonic::body::Body> {
-    problem(&Status::not_found(format!("{} is not an endpoint of this API: /api/openapi.json lists them", uri.path())))
+/// The URL is not repeated: a value with slashes in the place of a name leads here.
+async fn unknown() -> Response<tonic::body::Body> {
+    problem(&Status::not_found("this URL is not an endpoint of this API: /api/openapi.json lists them"))
 }
 
-async fn wrong_method(method: Method, uri: Uri) -> Response<tonic::body::Body> {
-    let status = Status::unimplemented(format!("{} does not support {method}", uri.path()));
+async fn wrong_method(method: Method) -> Response<tonic::body::Body> {
+    let status = Status::unimplemented(format!("this endpoint does not support {method}"));
     node_core::status::problem_with(&status, StatusCode::METHOD_NOT_ALLOWED)
 }
 

@@ -8,6 +8,7 @@ use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use node_core::status::{Refused, http_status};
 use node_domain::ids::{EnvironmentName, SecretId, Stamp};
+use node_domain::quoting::vault_path_or_placeholder;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tonic::{Code, Status};
@@ -230,6 +231,11 @@ impl Refusal {
     /// No part of this API answers the path.
     pub(super) fn unsupported(why: impl Into<String>) -> Refusal {
         Refusal::new(StatusCode::NOT_FOUND, vec![why.into()])
+    }
+
+    /// Nothing is mounted at the path.
+    pub(super) fn no_handler(path: &str) -> Refusal {
+        Refusal::unsupported(format!("no handler for route {:?}. route entry not found.", vault_path_or_placeholder(path)))
     }
 
     /// The path does not exist, in the words of Vault's engines.

@@ -15,6 +15,7 @@ use node_core::status::Refused;
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
+use node_domain::quoting::vault_path_or_placeholder;
 use node_domain::{Command, Rejection};
 use node_services::request::Caller;
 use proto::v1;
@@ -112,6 +113,10 @@ impl Vault {
         let home = (!environment.is_empty()).then(|| EnvironmentName::parse(environment)).transpose().ok()?;
         let asking = call.asking(token, now);
         match view.state.authorize(&asking, Capability::parse(capability).ok()?, home.as_ref(), path) {
+            // The reason may quote a part of the path.
+            Err(Rejection::Denied { capability, .. }) if vault_path_or_placeholder(path) != path => {
+                Some(Denial::of_request(&capability, node_domain::rejection::NO_RULE))
+            }
             Err(Rejection::Denied { capability, subject, why, .. }) => {
                 Some(Denial { capability, environment: environment.to_owned(), subject, why })
             }
@@ -154,8 +159,8 @@ impl Vault {
     /// When the token is not valid, the caller is rate limited, or there is no leader.
     fn record<'a>(&'a self, call: &'a Call, asked: Asked, rejection: Rejection) -> BoxFuture<'a, Result<(), Refusal>> {
         async move {
-            let (caller, about) = self.caller(call, &asked);
-            match self.door.decided(&caller, &about, Err(rejection)).await? {
+            let (caller, _) = self.caller(call, &asked);
+            match self.door.decided(&caller, &asked, Err(rejection)).await? {
                 Err(first @ (Rejection::NotAuthenticated | Rejection::Throttled { .. })) => Err(Refused::from(first).into()),
                 _ => Ok(()),
             }

@@ -16,6 +16,7 @@ use node_domain::ids::{Accessor, EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::Asking;
 use node_domain::policy::acl::{AclCapability, AclRequest, Constraints, ParameterValue, Scope, Spelling, SpellingKind};
 use node_domain::policy::vault_settings::{FOLDER, HOME};
+use node_domain::quoting::vault_path_or_placeholder;
 use node_domain::state::acl::{Delegation, Standing};
 use node_domain::token::Token;
 use node_services::vault_policy::parameter_value;
@@ -135,7 +136,7 @@ impl Vault {
         let stored =
             self.mount_of(call, &call.path).and_then(|(mount, rest)| legacy_policies::rights(&mount, &rest).into_iter().next());
         if let Some((_, _, subject)) = stored.filter(|_| call.verb != Verb::List) {
-            asked.subject = subject;
+            asked.subject = vault_path_or_placeholder(&subject).to_owned();
         }
         let (caller, about) = self.caller(call, &asked);
         let Asked { operation, environment, subject, .. } = asked;

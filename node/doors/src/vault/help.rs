@@ -25,8 +25,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call) -> Result<Answer, Refusal
     vault.recognize(call).await?;
     let path = call.path.trim_matches('/');
     let found = about(vault, call, path);
-    let found =
-        found.ok_or_else(|| Refusal::unsupported(format!("no handler for route {path:?}. route entry not found.")).recorded())?;
+    let found = found.ok_or_else(|| Refusal::no_handler(path).recorded())?;
     Ok(Answer::Bare(StatusCode::OK, json!({ "help": format!("{found}\n\n{MANUAL}\n"), "see_also": null })))
 }
 

@@ -55,6 +55,7 @@ use node_domain::Command;
 use node_domain::ids::{EnvironmentName, PolicyName, Times};
 use node_domain::operation::{CUBBYHOLE_LEVEL, ENTITIES_LEVEL, Operation};
 use node_domain::policy::{Capability, Verdict};
+use node_domain::quoting::PLACEHOLDER;
 use node_services::api::convert;
 use node_services::api::seal::SealService;
 use node_services::request::{self, ServiceContext, Shown};
@@ -393,6 +394,10 @@ impl Vault {
             && self.has_namespace(first)
         {
             (call.namespace, call.path) = (Some(first.to_owned()), rest.to_owned());
+        }
+        // A namespace that exists has the name of its environment by now.
+        if call.namespace.as_ref().is_some_and(|name| name.split('/').any(|part| EnvironmentName::parse(part).is_err())) {
+            call.namespace = Some(PLACEHOLDER.to_owned());
         }
         self.clean_path(call);
         match &call.namespace {

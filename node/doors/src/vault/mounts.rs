@@ -379,7 +379,7 @@ impl Vault {
     /// Why a path leads nowhere. Only callers who may list mounts are told. All others get the refusal of any path.
     async fn nothing_mounted(&self, call: &Call) -> Refusal {
         match self.check_may(call, "list", HOME, &format!("{SHELF}/{}", to_holdfast(&call.path))).await {
-            Ok(()) => Refusal::unsupported(format!("no handler for route {:?}. route entry not found.", call.path)).recorded(),
+            Ok(()) => Refusal::no_handler(&call.path).recorded(),
             Err(refusal) => refusal,
         }
     }

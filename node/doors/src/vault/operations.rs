@@ -5,6 +5,7 @@ use super::call::{Call, Verb};
 use super::mounts::{DATABASE, PKI, SSH};
 use super::shelf::HOME;
 use node_domain::operation::Operation::{self, *};
+use node_domain::quoting::vault_path_or_placeholder;
 
 /// The operations for reading, listing, writing and deleting.
 type ByVerb = [Operation; 4];
@@ -166,8 +167,18 @@ impl Asked {
         };
         let environment =
             environment.unwrap_or_else(|| if SECRETS.contains(&operations[column]) { HOME.to_owned() } else { String::new() });
-        let subject = call.whole(without_credential(&call.path));
+        let subject = call.whole(vault_path_or_placeholder(without_credential(&call.path)));
         Asked { operation: operations[column], environment, request: format!("Vault API: {verb} {subject}"), subject }
+    }
+}
+
+impl node_services::request::Asked for Asked {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn quotable_subject(&self, _operation: Operation) -> String {
+        node_domain::limits::cut(vault_path_or_placeholder(&self.subject).to_owned(), node_domain::limits::PATH_BYTES_MAX)
     }
 }
 

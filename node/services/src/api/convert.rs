@@ -58,8 +58,7 @@ asked_of_system! {
     v1::ListEnvironmentsRequest, v1::LookupSelfRequest, v1::ListTokensRequest, v1::ListPoliciesRequest, v1::CheckPolicyUpgradeRequest,
     v1::ConfirmPolicyUpgradeRequest, v1::StatusRequest, v1::AddStandbyRequest, v1::SwitchVotersRequest, v1::ExportSettingsRequest,
     v1::HeadRequest, v1::TailRequest, v1::ExportRequest, v1::TriggerSnapshotRequest, v1::AddLearnerRequest, v1::MemberRequest, v1::ReplaceRequest,
-    v1::DeleteEnvironmentRequest: name,
-    v1::CreateEnvironmentRequest: name, v1::SetEnvironmentRequest: name, v1::CreateTokenRequest: principal,
+    v1::CreateTokenRequest: principal,
     v1::GetPolicyRequest: name, v1::DeletePolicyRequest: name, v1::QueryRequest: subject, v1::SeenRequest: principal,
     v1::ListRolesRequest, v1::PutRoleRequest: name, v1::GetRoleRequest: name, v1::DeleteRoleRequest: name,
 }

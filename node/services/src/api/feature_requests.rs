@@ -14,6 +14,7 @@ use node_domain::areas::protection::{measure_path, rule_path};
 use node_domain::areas::ssh::Part;
 use node_domain::areas::stores::{ROUTES_FOLDER, STORES_FOLDER};
 use node_domain::operation::Operation;
+use node_domain::quoting::environment_or_placeholder;
 use proto::v1;
 
 convert::asked! {
@@ -104,7 +105,7 @@ convert::asked_of_system! { v1::ListAuditStreamsRequest, v1::GetAuditRetentionRe
 
 asked_with_subject! {
     v1::PutAuditStreamRequest: name by stream_path, v1::DeleteAuditStreamRequest: name by stream_path,
-    v1::SetAuditRetentionRequest: environment by retention_path,
+    v1::SetAuditRetentionRequest: environment by retention_subject,
     v1::PutSnapshotNameRequest: name by snapshot_name_path, v1::DeleteSnapshotNameRequest: name by snapshot_name_path,
 }
 
@@ -147,6 +148,19 @@ impl Asked for v1::ExpiryStatusRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
+}
+
+asked_with_subject! {
+    v1::CreateEnvironmentRequest: name by environment_subject, v1::SetEnvironmentRequest: name by environment_subject,
+    v1::DeleteEnvironmentRequest: name by environment_subject,
+}
+
+fn environment_subject(name: &str) -> String {
+    environment_or_placeholder(name).to_owned()
+}
+
+fn retention_subject(environment: &str) -> String {
+    retention_path(environment_or_placeholder(environment))
 }
 
 fn entity_path(name: &str) -> String {

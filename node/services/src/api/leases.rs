@@ -15,6 +15,7 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::leases::{CredsRole, LeasesCommand, Which, path_under};
 use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
+use node_domain::quoting::prefix_or_placeholder;
 use node_domain::{Answer, Command, Rejection};
 use proto::v1;
 use std::sync::Arc;
@@ -107,9 +108,8 @@ impl LeasesService {
     async fn list(&self, call: Call<v1::ListLeasesRequest>) -> Reply<v1::ListLeasesResponse> {
         let (caller, message) = self.0.receive(call, Operation::LeaseList);
         let parsed = convert::environment(&message.environment);
-        let command = parsed.clone().map(|environment| {
-            let prefix = message.prefix.clone();
-            leases(LeasesCommand::List { environment, prefix })
+        let command = parsed.clone().and_then(|environment| {
+            prefix_or_placeholder(&message.prefix).map(|prefix| leases(LeasesCommand::List { environment, prefix }))
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = parsed?;
@@ -223,7 +223,7 @@ fn which(message: &v1::RevokeLeasesRequest, principal: &str) -> Result<Command, 
     let environment = EnvironmentName::parse(&message.environment)?;
     let which = match (message.lease.as_str(), message.prefix.as_str(), principal) {
         (lease, "", "") if !lease.is_empty() => Which::One(LeaseName::parse(lease)?),
-        ("", prefix, "") if !prefix.is_empty() => Which::Under(prefix.to_owned()),
+        ("", prefix, "") if !prefix.is_empty() => Which::Under(prefix_or_placeholder(prefix)?),
         ("", "", principal) if !principal.is_empty() => Which::Of(people::as_principal(principal)?),
         _ => return Err(Rejection::invalid("name one lease, a prefix of leases, or a principal")),
     };

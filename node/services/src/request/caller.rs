@@ -160,6 +160,11 @@ pub trait Asked {
         self.subject().to_owned()
     }
 
+    /// The recorded subject, unless it does not parse: then it may be a misplaced secret.
+    fn quotable_subject(&self, operation: Operation) -> String {
+        node_domain::quoting::path_or_placeholder(&self.recorded_subject(operation)).to_owned()
+    }
+
     /// As how many requests it counts.
     fn weight(&self) -> usize {
         1

@@ -24,10 +24,10 @@ use node_core::repair::values::ValueRepair;
 use node_core::status::Refused;
 use node_domain::command::Attempt;
 use node_domain::identity::LoginCommand;
-use node_domain::ids::{ConnectionName, EnvironmentName, TokenHash};
-use node_domain::limits;
+use node_domain::ids::{ConnectionName, EnvironmentName, SecretPath, TokenHash};
 use node_domain::operation::Operation;
 use node_domain::policy::{Asking, Capability};
+use node_domain::quoting::{PLACEHOLDER, environment_or_placeholder};
 use node_domain::state::EnvironmentAbout;
 use node_domain::{Answer, Ask, Command, Rejection};
 use proto_record::source::Source;
@@ -286,7 +286,7 @@ impl ServiceContext {
         // It would keep everything alive that changes while this call waits.
         drop(view);
         let malformed = |rejection| {
-            let subject = asked.recorded_subject(caller.operation);
+            let subject = asked.quotable_subject(caller.operation);
             malformed(operation, (asked.environment(), &subject), rejection)
         };
         let command = match (&caller.flaw, command) {
@@ -453,13 +453,13 @@ impl ServiceContext {
 }
 
 fn malformed(operation: Operation, (environment, subject): (&str, &str), rejection: Rejection) -> Command {
-    // What parses stands whole in the record, to be found there; the rest of what does not is cut. So is what is said of it, here
-    // already: it travels to the leader.
-    let quote = |text: &str, bytes_max: usize| text[..text.floor_char_boundary(bytes_max)].to_owned();
+    // `KEY=c2VjcmV0/` is a valid folder, but may just have been refused as a path.
+    let is_refused = !subject.is_empty() && SecretPath::parse(subject).is_err_and(|bad| Rejection::from(bad) == rejection);
     Command::Malformed {
         operation,
-        environment: quote(environment, limits::NAME_BYTES_MAX),
-        subject: quote(subject, limits::PATH_BYTES_MAX),
+        environment: environment_or_placeholder(environment).to_owned(),
+        subject: if is_refused { PLACEHOLDER } else { subject }.to_owned(),
+        // Cut here already, because it travels to the leader.
         rejection: rejection.quotable(),
     }
 }

@@ -54,7 +54,7 @@ impl Auditor {
 }
 
 /// A valid request for a method. `null` in a sample removes a default.
-fn sample(samples: &Value, method: &MethodDescriptor) -> Map<String, Value> {
+pub(super) fn sample(samples: &Value, method: &MethodDescriptor) -> Map<String, Value> {
     let input = method.input();
     let defaults = input
         .fields()
@@ -67,7 +67,7 @@ fn sample(samples: &Value, method: &MethodDescriptor) -> Map<String, Value> {
 }
 
 /// The address and the body of the same request by REST.
-fn as_rest(route: &RestRoute, mut sample: Map<String, Value>) -> (String, Vec<u8>) {
+pub(super) fn as_rest(route: &RestRoute, mut sample: Map<String, Value>) -> (String, Vec<u8>) {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     // The body of some routes is one field of the message.
     let is_member = |name: &str| route.members.as_ref().is_none_or(|members| members.iter().any(|member| member == name));

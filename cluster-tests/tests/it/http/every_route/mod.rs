@@ -4,6 +4,7 @@
 //! covered without a change here. Vault's API has no description of its own: its routes are listed in `vault_routes.txt`.
 
 mod denials;
+mod invalid_paths;
 mod limits;
 mod wire;
 

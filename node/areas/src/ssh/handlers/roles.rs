@@ -5,6 +5,7 @@ use node_domain::Rejection;
 use node_domain::areas::ssh::{CertificateTerms, KeySize, OptionTerms, Part, PasswordTerms, SshCommand, SshGives, SshRole};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
+use node_domain::quoting::prefix_or_placeholder;
 use node_services::api::convert;
 use node_services::request::{Call, Done, Reply};
 use proto::v1;
@@ -43,8 +44,9 @@ impl SshService {
     pub(super) async fn list_roles(&self, call: Call<v1::ListSshRolesRequest>) -> Reply<v1::ListSshRolesResponse> {
         let (caller, message) = self.0.receive(call, Operation::SshRoleList);
         let environment = convert::environment(&message.environment);
-        let list = |environment| ssh(SshCommand::ListRoles { environment, prefix: message.prefix.clone() });
-        let done = self.0.submit(&caller, &message, environment.clone().map(list)).await?;
+        let list =
+            |environment| prefix_or_placeholder(&message.prefix).map(|prefix| ssh(SshCommand::ListRoles { environment, prefix }));
+        let done = self.0.submit(&caller, &message, environment.clone().and_then(list)).await?;
         let environment = environment?;
         let token = caller.token_of_answer(&done.view)?;
         let sight = done.view.state.sight(&caller.asking(&done.view, token), &environment);

@@ -5,6 +5,7 @@ use node_domain::Rejection;
 use node_domain::areas::stores::{CopyState, Keep, StoresCommand};
 use node_domain::ids::{EnvironmentName, IdentityName, SecretPath};
 use node_domain::operation::Operation;
+use node_domain::quoting::prefix_or_placeholder;
 use node_services::api::{convert, cursor};
 use node_services::request::{Call, Reply};
 use proto::v1;
@@ -17,9 +18,9 @@ impl RoutesService {
     pub(super) async fn list_copies(&self, call: Call<v1::ListStoreCopiesRequest>) -> Reply<v1::ListStoreCopiesResponse> {
         let (caller, message) = self.0.services.receive(call, Operation::RouteCopies);
         let parsed = parse_listing(&message);
-        let list = parsed
-            .clone()
-            .map(|(environment, ..)| command(StoresCommand::ListCopies { environment, prefix: message.prefix.clone() }));
+        let list = parsed.clone().and_then(|(environment, ..)| {
+            prefix_or_placeholder(&message.prefix).map(|prefix| command(StoresCommand::ListCopies { environment, prefix }))
+        });
         let done = self.0.services.submit(&caller, &message, list).await?;
         let ((environment, wanted, limit), state) = (parsed?, &done.view.state);
         let sight = state.sight(&caller.asking(&done.view, caller.token_of_answer(&done.view)?), &environment);

@@ -14,6 +14,7 @@ use crate::operation::Operation;
 use crate::policy::acl::{AclCapability, AclPolicy, AclRequest};
 use crate::policy::vault_settings::HOME;
 use crate::policy::{Asking, Capability, Rule};
+use crate::quoting::vault_path_or_placeholder;
 use crate::record::Digest;
 use crate::rejection::{Rejection, SYSTEM};
 use crate::state::State;
@@ -74,7 +75,8 @@ pub(in crate::decide) fn check_command(desk: &Desk<'_>, command: &Command) -> Re
         other => other.word(),
     };
     let (_, environment, subject) = describe_briefly(command);
-    let denial = denied(desk, operation, (&environment, &subject), format!("{why} (Vault API: {operation} {})", request.path()));
+    let path = vault_path_or_placeholder(request.path());
+    let denial = denied(desk, operation, (&environment, &subject), format!("{why} (Vault API: {operation} {path})"));
     // A mistyped mount is recorded in `vault`, and must not raise the alert for crossing into another environment.
     match EnvironmentName::parse(&environment) {
         Ok(environment) if environment.as_str() != HOME => Err(desk.sharpened(&environment, &subject, denial)),

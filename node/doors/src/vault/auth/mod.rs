@@ -223,7 +223,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         vault.catch_up(call).await;
         logins = vault.logins_above(rest);
     }
-    let unknown = || Refusal::unsupported(format!("no handler for route \"auth/{rest}\". route entry not found."));
+    let unknown = || Refusal::no_handler(&format!("auth/{rest}"));
     let (mount, rest) = mount_of(&logins, rest).ok_or_else(unknown)?;
     let answer = match mount.kind {
         "token" => return tokens::answer(vault, call, rest).await,

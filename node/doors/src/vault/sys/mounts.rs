@@ -12,6 +12,7 @@ use crate::vault::shelf::{Entry, HOME, entry};
 use crate::vault::{Vault, database, kv, pki, ssh, transit, written};
 use node_domain::policy::vault_settings::{FOLDER, OFF, is_about_mount, is_of_server};
 use node_domain::policy::{PolicyView, Rule};
+use node_domain::quoting::vault_path_or_placeholder;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -83,6 +84,7 @@ pub(super) async fn seen(vault: &Vault, call: &Call, path: &str) -> Result<Answe
         return Ok(Answer::data(json!({ "secret": all(vault, call), "auth": super::auths::all(vault, call) })));
     }
     let refused = || {
+        let path = vault_path_or_placeholder(path);
         let why =
             format!("preflight capability check returned 403, please ensure client's policies grant access to path \"{path}/\"");
         let denial = Denial::of_request("read", "no mount there is visible to the token");

@@ -18,6 +18,7 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::transit::{Deed, KEYS, TransitCommand, TransitKey};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
+use node_domain::quoting::prefix_or_placeholder;
 use node_domain::{Answer, Command, Rejection, limits};
 use opening::Keyring;
 pub use opening::opened;
@@ -161,8 +162,10 @@ impl TransitService {
     async fn list(&self, call: Call<v1::ListTransitKeysRequest>) -> Reply<v1::ListTransitKeysResponse> {
         let (caller, message) = self.0.receive(call, Operation::TransitList);
         let environment = convert::environment(&message.environment);
-        let list = |environment| transit(TransitCommand::List { environment, prefix: message.prefix.clone() });
-        let done = self.0.submit(&caller, &message, environment.clone().map(list)).await?;
+        let list = |environment| {
+            prefix_or_placeholder(&message.prefix).map(|prefix| transit(TransitCommand::List { environment, prefix }))
+        };
+        let done = self.0.submit(&caller, &message, environment.clone().and_then(list)).await?;
         let environment = environment?;
         let token = caller.token_of_answer(&done.view)?;
         let names = show::names(&done.view.state, &caller.asking(&done.view, token), &environment, &message.prefix);

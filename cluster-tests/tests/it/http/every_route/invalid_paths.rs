@@ -1,0 +1,114 @@
+//! Every field that takes a path, a prefix or an environment gets an invalid one. No error, record or log line may repeat it.
+
+use super::denials::{as_rest, sample};
+use super::wire::{Caller, encode};
+use super::{data, name_of, rest_routes, start, vault_routes};
+use crate::http::curl::curl;
+use cluster_tests::processes::ProcessCluster;
+use futures::TryStreamExt;
+use prost_reflect::{Kind, MessageDescriptor};
+use proto::v1;
+use serde_json::{Map, Value, json};
+
+const MARK: &str = "Xk29pasted";
+/// The last words of the names of fields that take paths.
+const PATH_FIELDS: [&str; 11] =
+    ["path", "paths", "prefix", "prefixes", "folder", "folders", "from", "to", "scope", "admin", "credential"];
+/// Fields with such names that take something else: other names, addresses, or free text.
+const OTHER_FIELDS: [&str; 7] = [
+    "Entities.List prefix",
+    "Groups.List prefix",
+    "Routes.Put to",
+    "Routes.Plan to",
+    "Snapshots.ReportDrill from",
+    "remote_prefix",
+    "oauth_scope",
+];
+
+fn invalid_text(method: &str, field: &str) -> Option<String> {
+    let last = field.rsplit('_').next().unwrap();
+    if last.starts_with("environment") || (method.starts_with("Environments.") && field == "name") {
+        // It is a valid path, so it must not be checked as one.
+        return Some(format!("KEY={MARK}"));
+    }
+    let is_other = method == "Alerts.PutSink" || OTHER_FIELDS.iter().any(|other| format!("{method} {field}").ends_with(other));
+    (PATH_FIELDS.contains(&last) && !is_other).then(|| format!("KEY={MARK}!"))
+}
+
+/// The valid request, once for each field, with that field made invalid.
+fn variants(method: &str, message: &MessageDescriptor, valid: &Map<String, Value>, depth: usize) -> Vec<Map<String, Value>> {
+    let mut found = Vec::new();
+    for field in message.fields().filter(|field| !field.is_map()) {
+        let values: Vec<Value> = match field.kind() {
+            Kind::String => invalid_text(method, field.name()).into_iter().map(Value::from).collect(),
+            Kind::Message(inner) if depth > 0 => {
+                let part = valid.get(field.name()).and_then(|part| part.get(0).unwrap_or(part).as_object());
+                variants(method, &inner, &part.cloned().unwrap_or_default(), depth - 1).into_iter().map(Value::from).collect()
+            }
+            _ => Vec::new(),
+        };
+        for value in values {
+            let mut request = valid.clone();
+            request.insert(field.name().to_owned(), if field.is_list() { json!([value]) } else { value });
+            found.push(request);
+        }
+    }
+    found
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_invalid_path_or_environment_is_echoed_recorded_or_logged() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    let root = start(&mut cluster).await;
+    // If a request is wrongly accepted, the node connects only to this test.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let samples = data("samples.json").replace("127.0.0.1:1", &listener.local_addr().unwrap().to_string());
+    let samples: Value = serde_json::from_str(&samples).unwrap();
+    root.http("PUT", "/api/v1/policies/nothing", samples["setup"][0][2].to_string().into()).await;
+    let token = json!({ "principal": "eve", "policies": ["nothing"] });
+    let token: Value = serde_json::from_str(&root.http("POST", "/api/v1/tokens", token.to_string().into()).await.text).unwrap();
+    let eve = Caller::new(&cluster, token["token"].as_str().unwrap()).await;
+
+    let mut texts = Vec::new();
+    for route in rest_routes(&root).await {
+        let (name, input) = (name_of(&route.method), route.method.input());
+        for request in variants(&name, &input, &sample(&samples, &route.method), 2) {
+            let allowed = root.grpc(&route.method, &encode(&input, &request.clone().into())).await;
+            let (path, body) = as_rest(&route, request);
+            texts.push(format!("{name}: {allowed:?} {:?}", eve.http(&route.verb, &path, body).await));
+        }
+    }
+    // Vault paths can have any character, so only their size makes them invalid.
+    let deep = format!("{MARK}{}", "/a".repeat(32));
+    let mounts = ["/v1/secret/", "/v1/plain/", "/v1/nowhere/", "/v1/cubbyhole/", "/v1/sys/internal/ui/mounts/"];
+    for route in vault_routes().iter().filter(|route| mounts.iter().any(|mount| route.path.starts_with(mount))) {
+        for caller in [&root, &eve] {
+            let answer = caller.http(&route.verb, &route.path.replace("target", &deep), route.body.clone().into()).await;
+            texts.push(format!("{} {}: {answer:?}", route.verb, route.path));
+        }
+    }
+    let (token, namespace) =
+        (format!("x-vault-token: {}", cluster.root_token().expose()), format!("x-vault-namespace: KEY={MARK}"));
+    texts.push(format!("{:?}", curl(&cluster, 0, "/v1/secret/data/a", &["--header", &token, "--header", &namespace], b"").await));
+    for path in [format!("staging/secrets/{MARK}/"), format!("URL=a://{MARK}/secrets/a")] {
+        texts.push(root.http("GET", &format!("/api/v1/environments/{path}"), Vec::new()).await.text);
+    }
+
+    let query = v1::QueryRequest { limit: 10_000, ..Default::default() };
+    let records: Vec<v1::AuditRecord> = root.client.audit().query(query).await.unwrap().try_collect().await.unwrap();
+    texts.extend(records.iter().map(|record| format!("{record:?}")));
+    texts.extend(std::fs::read_to_string(cluster.log(0)).unwrap().lines().map(str::to_owned));
+    texts.retain(|text| text.contains(MARK));
+    assert!(texts.is_empty(), "{}", texts.join("\n"));
+    for expected in [
+        ["secret.put", "staging", "[redacted]", "refused"],
+        ["secret.put", "[redacted]", "target", "refused"],
+        ["secret.list", "[redacted]", "target/", "refused"],
+        ["environment.create", "", "[redacted]", "refused"],
+    ] {
+        let is_it =
+            |it: &v1::AuditRecord| [&it.operation, &it.environment, &it.subject, &it.outcome].map(String::as_str) == expected;
+        assert!(records.iter().any(is_it), "{expected:?} is not recorded");
+    }
+}
