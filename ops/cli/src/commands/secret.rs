@@ -4,6 +4,7 @@ mod browse;
 mod change;
 mod compare;
 mod copy;
+pub(super) mod destroy;
 mod difference;
 mod edit;
 mod metadata;

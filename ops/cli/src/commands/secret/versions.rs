@@ -188,6 +188,9 @@ impl Undelete {
 pub(crate) struct Destroy {
     /// Path of the secret.
     path: String,
+    /// All versions of everything in this folder.
+    #[arg(short, long, short_alias = 'R', conflicts_with = "versions")]
+    recursive: bool,
     #[command(flatten)]
     versions: Versions,
     #[command(flatten)]
@@ -197,7 +200,14 @@ pub(crate) struct Destroy {
 impl Destroy {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
+        if self.recursive {
+            return super::destroy::recursive(session, &client, &self.path, &self.proposal).await;
+        }
         let (environment, path) = located(session, &client, &self.path).await?;
+        if path.ends_with('/') {
+            let why = "without -r the path must name a single secret";
+            return Err(Failure::usage(format!("{path} is a folder"), why, "add -r to destroy everything below it"));
+        }
         if self.proposal.propose {
             let item = item(&path, None, Change::Destroy(self.versions.proposed()));
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;

@@ -1,0 +1,106 @@
+//! Destroying all secrets of a folder or an environment.
+
+use futures::{StreamExt, TryStreamExt, stream};
+use proto_client::{
+    Client,
+    v1::{self, proposed_item::Change},
+};
+use serde_json::json;
+
+use super::partial;
+use crate::{
+    commands::{
+        all_below,
+        bulk::{self, CALLS_IN_FLIGHT},
+        change::{Proposal, item},
+        confirm, folder, located,
+        permissions::may_each,
+        secrets,
+    },
+    exit::{Doing, Exit, Failure},
+    settings::Session,
+    transfer::several,
+};
+
+/// `holdfast secret destroy -r`.
+pub(super) async fn recursive(session: &Session, client: &Client, text: &str, proposal: &Proposal) -> Result<(), Failure> {
+    let (environment, path) = located(session, client, text).await?;
+    if path.is_empty() {
+        let why = "it would select the whole environment, and may come from an unset variable";
+        return Err(Failure::usage("an empty path was given", why, "name a folder, or use `holdfast env delete`"));
+    }
+    let place = format!("{environment}:{}", folder(&path));
+    let listed = all_below(client, &environment, &path, true).await?;
+    if listed.is_empty() {
+        let failure = Failure::new(Exit::NotFound, "nothing was destroyed", format!("there is no secret below {place}"));
+        return Err(failure.next("for a single secret, use --all instead of -r"));
+    }
+    let paths = paths_with_values(client, &environment, listed).await?;
+    if !paths.is_empty() {
+        if proposal.propose {
+            let all = || Change::Destroy(v1::ProposedVersions { versions: Vec::new(), all: true });
+            let items = paths.iter().map(|path| item(path, None, all())).collect();
+            return proposal.submit_items(session, client, &environment, items).await;
+        }
+        confirm(
+            session,
+            &format!("Permanently destroy all versions of {} in {place} ({})?", secrets(paths.len()), several(&paths)),
+        )?;
+        all_versions(session, client, &environment, &paths).await?;
+    }
+    let document = json!({ "environment": environment, "destroyed": paths });
+    session.out.done(&document, &format!("destroyed {} in {place}", secrets(paths.len())))
+}
+
+/// Leaves out the secrets that are destroyed already. A listing shows those as deleted, like the ones that can be restored.
+pub(crate) async fn paths_with_values(
+    client: &Client,
+    environment: &str,
+    listed: Vec<v1::SecretSummary>,
+) -> Result<Vec<String>, Failure> {
+    let calls: Vec<_> = listed.into_iter().map(|secret| path_with_value(client, environment, secret)).collect();
+    let paths: Vec<Option<String>> = stream::iter(calls).buffered(CALLS_IN_FLIGHT).try_collect().await?;
+    Ok(paths.into_iter().flatten().collect())
+}
+
+async fn path_with_value(client: &Client, environment: &str, secret: v1::SecretSummary) -> Result<Option<String>, Failure> {
+    if !secret.deleted {
+        return Ok(Some(secret.path));
+    }
+    let request = v1::HistoryRequest { environment: environment.to_owned(), path: secret.path.clone() };
+    let history = client.secrets().history(request).await.doing(|| format!("list the versions of {}", secret.path))?;
+    Ok(history.versions.iter().any(|version| version.state() != v1::VersionState::Destroyed).then_some(secret.path))
+}
+
+/// Destroys nothing unless the caller's policies allow all of it.
+pub(crate) async fn all_versions(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<(), Failure> {
+    let questions = paths.iter().map(|path| (path.as_str(), "destroy")).collect();
+    let allowed = may_each(client, environment, questions).await?;
+    let denied: Vec<_> = paths.iter().zip(allowed).filter_map(|(path, is_allowed)| (!is_allowed).then_some(path)).collect();
+    if !denied.is_empty() {
+        let why = format!("your policies do not allow destroying {} in {environment}", several(&denied));
+        return Err(Failure::new(Exit::Denied, "nothing was destroyed", why).next("ask an administrator for that permission"));
+    }
+    let calls: Vec<_> = paths.iter().map(|path| one(client, environment, path)).collect();
+    let mut answers = stream::iter(calls).buffered(CALLS_IN_FLIGHT);
+    let (mut done, mut failed) = (0, Vec::new());
+    while !failed.last().is_some_and(bulk::is_fatal)
+        && let Some(answer) = answers.next().await
+    {
+        match answer {
+            Ok(answer) => {
+                answer.warning.iter().chain(&answer.copies).for_each(|warning| session.out.warn(warning));
+                done += 1;
+            }
+            Err(failure) => failed.push(failure),
+        }
+    }
+    partial("destroyed", done, paths.len(), failed)
+        .map_err(|failure| failure.next("fix that, and run the same command again for the remaining secrets"))
+}
+
+async fn one(client: &Client, environment: &str, path: &str) -> Result<v1::VersionsResponse, Failure> {
+    let request =
+        v1::VersionsRequest { environment: environment.to_owned(), path: path.to_owned(), versions: Vec::new(), all: true };
+    client.secrets().destroy(request).await.doing(|| format!("destroy {path}"))
+}
