@@ -1,30 +1,38 @@
 //! `holdfast env`.
 
+mod delete;
+mod preview;
+
 use clap::Subcommand;
 use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    commands::confirm,
     exit::{Doing, Failure},
     output::{table, time},
     settings::Session,
 };
 
+/// The approvals that promotions into a new environment need.
+const DEFAULT_APPROVALS: u32 = 1;
+
 /// Environments.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// List the environments that the token may see.
+    /// List the environments.
     #[command(after_help = "Examples:\n  holdfast env list\n  holdfast env list -o json")]
     List,
-    /// Create an environment with keys and a store of its own.
-    #[command(after_help = "Examples:\n  holdfast env create production --description 'what customers use'")]
+    /// Create an environment.
+    #[command(after_help = "Examples:\n  holdfast env create pr-12 --from development")]
     Create {
-        /// Name of the environment: lower-case letters, digits and dashes.
+        /// Lower-case letters, digits and dashes.
         name: String,
         /// A description of what it is for.
         #[arg(long, default_value = "")]
         description: String,
+        /// Copy this environment's secrets.
+        #[arg(long, value_name = "ENVIRONMENT")]
+        from: Option<String>,
     },
     /// Change settings of an environment.
     #[command(
@@ -33,18 +41,21 @@ pub(crate) enum Command {
     Set {
         /// The name.
         name: String,
-        /// Number of approvals that a promotion into it needs.
+        /// Approvals that a promotion into it needs.
         #[arg(long, required_unless_present = "emergency_approvals")]
         approvals: Option<u32>,
-        /// Number of approvals that an emergency rotation (`rotate now --emergency`) needs; 0 means none.
+        /// Approvals that `rotate now --emergency` needs.
         #[arg(long)]
         emergency_approvals: Option<u32>,
     },
-    /// Delete an empty environment and its keys; its audit records remain.
-    #[command(after_help = "Examples:\n  holdfast env delete preview-42 --yes")]
+    /// Delete an environment; its audit records remain.
+    #[command(after_help = "Examples:\n  holdfast env delete pr-12")]
     Delete {
         /// Name of the environment.
         name: String,
+        /// Also destroy its secrets, permanently.
+        #[arg(long)]
+        destroy_secrets: bool,
     },
     /// Seal an environment on all nodes: nobody, not even root, can read or write it until it is unsealed.
     #[command(after_help = "Examples:\n  holdfast env seal production")]
@@ -52,7 +63,7 @@ pub(crate) enum Command {
         /// Name of the environment.
         name: String,
     },
-    /// Unseal an environment, so that it can be read and written again.
+    /// Unseal an environment.
     #[command(after_help = "Examples:\n  holdfast env unseal production")]
     Unseal {
         /// Name of the environment.
@@ -64,11 +75,12 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Command::List => list(session).await,
-            Command::Create { name, description } => create(session, name, description).await,
+            Command::Create { name, description, from: Some(from) } => preview::create(session, &name, &description, &from).await,
+            Command::Create { name, description, from: None } => create(session, name, description).await,
             Command::Set { name, approvals, emergency_approvals } => {
                 set(session, v1::SetEnvironmentRequest { name, approvals, emergency_approvals }).await
             }
-            Command::Delete { name } => delete(session, &name).await,
+            Command::Delete { name, destroy_secrets } => delete::run(session, &name, destroy_secrets).await,
             Command::Seal { name } => {
                 let request = v1::SealEnvironmentRequest { environment: name.clone() };
                 let answer = session.client().await?.keys().seal_environment(request).await;
@@ -120,17 +132,11 @@ async fn set(session: &Session, request: v1::SetEnvironmentRequest) -> Result<()
     session.out.done(&document(&answer), &sentence)
 }
 
-async fn delete(session: &Session, name: &str) -> Result<(), Failure> {
-    confirm(session, &format!("Delete the environment {name} and its keys?"))?;
-    let answer = session.client().await?.environments().delete(v1::DeleteEnvironmentRequest { name: name.to_owned() }).await;
-    let is_in_use = answer
-        .as_ref()
-        .is_err_and(|error| error.code == tonic::Code::FailedPrecondition && !error.message.contains("feature level"));
-    let answer = answer.doing(|| format!("delete the environment {name}")).map_err(|failure| {
-        let next = format!("resolve that, and try again. `holdfast secret destroy PATH --all -e {name}` destroys a secret");
-        if is_in_use { failure.next(next) } else { failure }
-    })?;
-    session.out.done(&json!({ "name": name, "deleted": true, "index": answer.index }), &format!("deleted {name}"))
+/// Whether it is production, stores the settings of the Vault API, or requires extra approvals.
+fn is_sensitive(environment: &v1::Environment) -> bool {
+    matches!(environment.name.as_str(), "production" | "prod" | "vault")
+        || environment.approvals > DEFAULT_APPROVALS
+        || environment.emergency_approvals > 0
 }
 
 fn document(environment: &v1::Environment) -> Value {

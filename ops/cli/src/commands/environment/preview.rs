@@ -1,0 +1,83 @@
+//! `holdfast env create --from`: creates an environment, turns its approvals off, copies, and turns them on again.
+//!
+//! Each step is an ordinary call with its own permission and record. Approvals are only ever lowered in an empty environment.
+
+use proto_client::{Client, v1};
+
+use super::{DEFAULT_APPROVALS, document, is_sensitive};
+use crate::{
+    commands::{location::environments, permissions::may, secret::copy_environment, secrets},
+    exit::{Doing, Exit, Failure},
+    settings::Session,
+};
+
+pub(super) async fn create(session: &Session, name: &str, description: &str, from: &str) -> Result<(), Failure> {
+    let client = session.client().await?;
+    let known = environments(&client).await?;
+    let refusal = |exit: Exit, why: String| Failure::new(exit, format!("cannot create {name} from {from}"), why);
+    let Some(source) = known.iter().find(|source| source.name == from) else {
+        return Err(refusal(Exit::NotFound, format!("environment {from} does not exist")).next("`holdfast env list` shows them"));
+    };
+    // A second run recognizes the environment by its description.
+    let description = if description.is_empty() { format!("copy of {from}") } else { format!("{description} (copy of {from})") };
+    let copy = format!("`holdfast copy -r {from} {name}`");
+    let existing = known.iter().find(|target| target.name == name);
+    if existing.is_some_and(|target| target.description != description || !is_unfinished(target)) {
+        return Err(refusal(Exit::Conflict, format!("environment {name} exists already")).next(format!("{copy} copies into it")));
+    }
+    let with_approval = format!("run `holdfast env create {name}`, and request the copy with {copy}");
+    if is_sensitive(source) {
+        return Err(refusal(Exit::Conflict, format!("a copy of {from} needs approval")).next(with_approval));
+    }
+    if !may(&client, "", name, "governance").await? {
+        return Err(
+            refusal(Exit::Denied, "a copy without approval needs the governance permission".to_owned()).next(with_approval)
+        );
+    }
+    if let Some(why) = escaped_deny_rule(&client, from, name).await? {
+        return Err(refusal(Exit::Conflict, why).next(format!("add that rule for {name} or for *; or {with_approval}")));
+    }
+    if existing.is_none() {
+        let request = v1::CreateEnvironmentRequest { name: name.to_owned(), description };
+        client.environments().create(request).await.doing(|| format!("create the environment {name}"))?;
+    }
+    let created = fill(session, &client, from, name).await.inspect_err(|_| {
+        session.out.warn(&format!(
+            "{name} is incomplete, and may accept promotions without approval: run the same command again, or `holdfast env delete {name}`"
+        ));
+    })?;
+    session.out.done(&document(&created), &format!("created {name} with {} from {from}", secrets(created.secrets as usize)))
+}
+
+fn is_unfinished(target: &v1::Environment) -> bool {
+    target.approvals == 0 || (target.secrets == 0 && target.approvals == DEFAULT_APPROVALS)
+}
+
+/// Describes a rule that denies reading in the source, and would not apply to the copies.
+async fn escaped_deny_rule(client: &Client, from: &str, to: &str) -> Result<Option<String>, Failure> {
+    let answer = client.policies().list(v1::ListPoliciesRequest {}).await;
+    let policies = answer.doing(|| format!("check the deny rules of {from}"))?.policies;
+    Ok(policies.iter().find_map(|policy| {
+        let denials = || policy.rules.iter().filter(|rule| rule.deny && rule.capabilities.iter().any(|word| word == "read"));
+        let is_kept = |rule: &v1::Rule| {
+            denials().any(|other| {
+                [to, "*"].contains(&other.environment.as_str())
+                    && (other.path == rule.path || other.path == "*")
+                    && (other.conditions == rule.conditions || other.conditions.is_none())
+            })
+        };
+        let escaped = denials().find(|rule| rule.environment == from && !is_kept(rule))?;
+        Some(format!("the policy {} denies reading {} in {from}, but not in {to}", policy.name, escaped.path))
+    }))
+}
+
+async fn fill(session: &Session, client: &Client, from: &str, name: &str) -> Result<v1::Environment, Failure> {
+    set_approvals(client, name, 0).await?;
+    copy_environment(session, client, from, name).await?;
+    set_approvals(client, name, DEFAULT_APPROVALS).await
+}
+
+async fn set_approvals(client: &Client, name: &str, approvals: u32) -> Result<v1::Environment, Failure> {
+    let request = v1::SetEnvironmentRequest { name: name.to_owned(), approvals: Some(approvals), emergency_approvals: None };
+    client.environments().set(request).await.doing(|| format!("set the approvals of {name}"))
+}
