@@ -151,7 +151,7 @@ fn translate(arguments: &[OsString], declared_error: clap::Error) -> Result<Tran
         }
         // clap shows the help only if there is no argument at all, and takes an environment variable for one.
         ErrorKind::MissingSubcommand => help_of(arguments, tree).unwrap_or(error),
-        _ if named.is_former_command() => foreign::explained(declared_error, &tree),
+        _ if named.is_former_command() => foreign::explained(declared_error, &command()),
         _ => foreign::explained(error, &tree),
     })?;
     Ok(named.translate(arguments, &matches, command()))

@@ -6,6 +6,7 @@ use clap::{
     builder::StyledStr,
     error::{ContextKind, ContextValue, ErrorKind},
 };
+use proto_text::mistyped;
 
 /// Words that are no commands here, because they are ambiguous or a wrong guess would do harm, and what may be meant.
 const WORDS: &[(&[&str], &str)] = &[
@@ -31,63 +32,126 @@ const VERBS: [(&[&str], &[&str]); 5] = [
     (&["find", "grep", "search", "log", "history"], &["query", "search", "list"]),
 ];
 
-/// Flags that a command here does not have, and what is meant.
-const FLAGS: [(&[&str], &str); 3] = [
-    (&["--json", "--yaml", "--format"], "`-o json` or `-o yaml`"),
-    (&["--value", "--data", "--from-literal"], "- for standard input, or nothing to be prompted: a value is never an argument"),
-    (&["--from-file"], "`@FILE` after the path"),
+/// Flags that these commands (or, without any, all commands) do not have, and what is meant.
+const FLAGS: &[(&[&str], &[&str], &str)] = &[
+    (&["import", "export"], &["json", "yaml", "dotenv"], "--format"),
+    (&[], &["json", "yaml", "format"], "`-o json` or `-o yaml`"),
+    (
+        &["put", "set", "create"],
+        &["value", "data", "from-literal", "stdin"],
+        "`holdfast put PATH`, which prompts for the value or reads standard input: a value is never an argument",
+    ),
+    (&["put", "set", "create"], &["from-file", "file"], "`@FILE` after the path"),
+    (&["rollback"], &["version", "to", "to-version", "revision"], "`holdfast rollback PATH VERSION`"),
+    (
+        &["search"],
+        &["value", "values", "content"],
+        "`holdfast scan --own -` with the value on standard input. It finds only long values, and reports each match as a leak",
+    ),
+    (
+        &["token create"],
+        &["read", "read-only", "write", "allow", "scope", "path", "prefix"],
+        "a policy. For read access: `holdfast policy create NAME --allow 'ENVIRONMENT:FOLDER/*:read,list'`, then \
+         `holdfast token create NAME --policy NAME`",
+    ),
 ];
 
-/// What does here what the word does elsewhere; `usage` tells behind which noun the word stood.
-fn ours(word: &str, usage: &str, root: &clap::Command) -> Option<String> {
-    let (mut noun, mut names) = (root, Vec::new());
+/// Other words for a flag. They lead to it where the command has it.
+const FLAG_SYNONYMS: &[(&str, &[&str])] = &[
+    ("addr", &["address", "url", "server"]),
+    ("ca-file", &["cacert", "ca-cert", "insecure"]),
+    ("description", &["note", "comment", "message"]),
+    ("dry-run", &["preview", "plan"]),
+    ("env", &["environment", "stage"]),
+    ("field", &["key"]),
+    ("out", &["file", "output-file"]),
+    ("overwrite", &["force", "replace"]),
+    ("prefix", &["path", "folder", "project"]),
+    ("preserve-env", &["keep-env", "no-override"]),
+    ("reveal", &["show", "plain", "unmask"]),
+    ("token-file", &["token"]),
+    ("ttl", &["expires", "expires-in", "expiry", "lifetime"]),
+];
+
+/// Replaces clap's tips for an unknown flag or command, which name whatever shares a few letters with it.
+pub(crate) fn explained(mut error: clap::Error, root: &clap::Command) -> clap::Error {
+    let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let [usage, flag, word] = [ContextKind::Usage, ContextKind::InvalidArg, ContextKind::InvalidSubcommand].map(context);
+    let (mut command, mut names) = (root, Vec::new());
     for name in usage.split_whitespace().skip(2) {
-        let Some(next) = noun.find_subcommand(name) else { break };
-        noun = next;
+        let Some(next) = command.find_subcommand(name) else { break };
+        command = next;
         names.push(next.get_name());
     }
-    if matches!(names.as_slice(), [] | ["secret"]) {
-        return WORDS.iter().find(|(theirs, _)| theirs.contains(&word)).map(|(_, ours)| (*ours).to_owned());
-    }
-    match (names.as_slice(), word.contains(['/', ':'])) {
-        (["audit"], true) => return Some("`holdfast secret readers PATH`, or `holdfast audit query` for all records".to_owned()),
-        (["rotate"], true) => return Some("`holdfast rotate now PATH`".to_owned()),
-        _ => {}
-    }
-    let (_, verbs) = VERBS.iter().find(|(theirs, _)| theirs.contains(&word))?;
-    let verb = verbs.iter().find_map(|verb| noun.find_subcommand(verb))?;
-    Some(format!("`holdfast {} {}`", names.join(" "), verb.get_name()))
-}
-
-/// The same refusal of arguments, with what somebody means who comes from another tool.
-pub(crate) fn explained(mut error: clap::Error, root: &clap::Command) -> clap::Error {
-    if let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg) {
-        let known = FLAGS.iter().find(|(theirs, _)| theirs.contains(&flag.as_str()));
-        if let Some((_, ours)) = known.filter(|_| error.kind() == ErrorKind::UnknownArgument) {
-            error.remove(ContextKind::SuggestedArg);
-            // The usage would show a flag that only looks similar.
-            error.remove(ContextKind::Usage);
-            advise(&mut error, ours);
-        }
-        return error;
-    }
-    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
-    let usage = match error.get(ContextKind::Usage) {
-        Some(ContextValue::StyledStr(usage)) => usage.to_string(),
-        _ => String::new(),
+    let path = names.strip_prefix(&["secret"]).unwrap_or(names.as_slice()).join(" ");
+    let tip = match error.kind() {
+        ErrorKind::UnknownArgument if flag.starts_with('-') => flag_tip(&normalized(&flag), &path, command, root),
+        ErrorKind::InvalidSubcommand => command_tip(&normalized(&word), &path, command),
+        _ => return error,
     };
-    let known = ours(word, &usage, root);
-    if let Some(ours) = known.filter(|_| error.kind() == ErrorKind::InvalidSubcommand) {
-        // What only looks alike is no help then.
-        error.remove(ContextKind::SuggestedSubcommand);
-        advise(&mut error, &ours);
+    if error.remove(ContextKind::SuggestedArg).is_some() {
+        // The usage shows that flag too.
+        error.remove(ContextKind::Usage);
+    }
+    error.remove(ContextKind::SuggestedSubcommand);
+    error.remove(ContextKind::Suggested);
+    if let Some(tip) = tip {
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![StyledStr::from(tip)]));
     }
     error
 }
 
-fn advise(error: &mut clap::Error, ours: &str) {
-    let tip = StyledStr::from(format!("in holdfast, use {ours}"));
-    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
+fn normalized(word: &str) -> String {
+    word.trim_start_matches('-').to_lowercase().replace('_', "-")
+}
+
+fn flag_tip(flag: &str, path: &str, command: &clap::Command, root: &clap::Command) -> Option<String> {
+    let applies = |paths: &[&str]| paths.is_empty() || paths.contains(&path);
+    if let Some((_, _, ours)) = FLAGS.iter().find(|(paths, theirs, _)| applies(paths) && theirs.contains(&flag)) {
+        return Some(format!("in holdfast, use {ours}"));
+    }
+    let visible = command.get_arguments().filter(|known| !known.is_hide_set() && !known.is_global_set());
+    let own: Vec<&str> = visible.filter_map(clap::Arg::get_long).collect();
+    let all: Vec<&str> =
+        root.get_arguments().filter_map(clap::Arg::get_long).chain(own.iter().copied()).chain(["help"]).collect();
+    let synonym = FLAG_SYNONYMS.iter().find(|(ours, theirs)| theirs.contains(&flag) && all.contains(ours));
+    match synonym.map(|(ours, _)| *ours).or_else(|| mistyped(flag, all)).or_else(|| variant(flag, &own)) {
+        Some(meant) => Some(format!("did you mean --{meant}?")),
+        None => (command.is_subcommand_required_set() && has_flag(command, flag))
+            .then(|| format!("write --{flag} after the command that takes it")),
+    }
+}
+
+fn command_tip(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
+    if let Some(ours) = equivalent(word, path, noun) {
+        return Some(format!("in holdfast, use {ours}"));
+    }
+    let names: Vec<&str> = noun.get_subcommands().flat_map(clap::Command::get_name_and_visible_aliases).collect();
+    let meant = mistyped(word, names.iter().copied()).or_else(|| variant(word, &names))?;
+    Some(format!("did you mean `{meant}`?"))
+}
+
+/// What does here what the word does elsewhere.
+fn equivalent(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
+    match (path, word.contains(['/', ':'])) {
+        ("", _) => WORDS.iter().find(|(theirs, _)| theirs.contains(&word)).map(|(_, ours)| (*ours).to_owned()),
+        ("audit", true) => Some("`holdfast secret readers PATH`, or `holdfast audit query` for all records".to_owned()),
+        ("rotate", true) => Some("`holdfast rotate now PATH`".to_owned()),
+        _ => {
+            let (_, verbs) = VERBS.iter().find(|(theirs, _)| theirs.contains(&word))?;
+            let verb = verbs.iter().find_map(|verb| noun.find_subcommand(verb))?;
+            Some(format!("`holdfast {path} {}`", verb.get_name()))
+        }
+    }
+}
+
+/// The only name that is a longer or shorter form of the word: `desc` of `description`, `ttl` of `max-ttl`, `policies` of `policy`.
+fn variant<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
+    let stem = word.strip_suffix("ies").unwrap_or(word);
+    let is_form =
+        |name: &&str| name.starts_with(stem) || name.ends_with(&format!("-{word}")) || word.starts_with(&format!("{name}-"));
+    let mut forms = names.iter().copied().filter(is_form);
+    forms.next().filter(|_| stem.len() > 2 && forms.next().is_none())
 }
 
 /// Refuses a long flag with one dash: `-field`, as `vault` and `terraform` have them, or `—field`, as word processors and chats write two
@@ -157,6 +221,28 @@ mod tests {
         {
             let words = std::iter::once("holdfast").chain(own.iter().copied()).map(Into::into);
             assert!(cli::parse(words).is_ok(), "{own:?}");
+        }
+    }
+
+    #[test]
+    fn a_tip_is_related_to_the_mistake_or_absent() {
+        let said = |line: &str| refused(&Vec::from_iter(line.split(' ')));
+        for (line, tip) in [
+            ("get a --reveel", "--reveal?"),
+            ("get a --tokenfile b", "--token-file?"),
+            ("get a --key b", "--field?"),
+            ("put a --desc b", "--description?"),
+            ("import a --force", "--overwrite?"),
+            ("secret rollback a --version 1", "rollback PATH VERSION"),
+            ("--reveal get a", "after the command"),
+            ("policies", "`policy`?"),
+            ("env lsit", "`list`?"),
+        ] {
+            assert!(said(line).contains(tip), "{}", said(line));
+        }
+        for line in ["get a --to b", "ls --note", "ls --value", "ls --file a", "run --shell", "get a -x", "pull", "env use"] {
+            let text = said(line);
+            assert!(!text.contains("tip:") && !text.contains("--token-file"), "{text}");
         }
     }
 

@@ -15,7 +15,7 @@ mod signs;
 pub mod starters;
 mod syntax;
 
-pub use names::{at_home, nearest, unknown};
+pub use names::{at_home, mistyped, nearest, unknown};
 pub use places::{Places, place};
 pub use shell::shell_word;
 pub use signs::{called, is_typographic_quote, strange, unseen};

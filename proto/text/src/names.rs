@@ -13,6 +13,20 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
     (near.0 >= NEAR).then_some(near.1)
 }
 
+/// The known name that differs only by a typo. It is stricter than [`nearest`], for long lists, in which some name always looks similar.
+#[must_use]
+pub fn mistyped<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let edits_max = match name.len() {
+        0..=2 => 0,
+        3..=7 => 1,
+        _ => 2,
+    };
+    // Another first letter usually makes another word: `host` is not `post`.
+    let starts_alike = |known: &&str| name.chars().take(2).any(|letter| known.starts_with(letter)) || known.ends_with(name);
+    let (edits, meant) = known.into_iter().filter(starts_alike).map(|known| (strsim::osa_distance(name, known), known)).min()?;
+    (edits <= edits_max).then_some(meant)
+}
+
 /// What is said of a name that is not known: the one that was probably meant, or all that there are.
 #[must_use]
 pub fn unknown(name: &str, known: &[&str]) -> String {
