@@ -360,7 +360,8 @@ fn confirm(session: &Session, question: &str) -> Result<(), Failure> {
 
 pub(crate) fn is_confirmed(question: &str) -> Result<bool, Failure> {
     output::to_stderr(&format!("{question} Type yes to continue:"));
-    Ok(crate::input::terminal::read_visible()?.unwrap_or_default().trim() == "yes")
+    let answer = crate::input::terminal::read_visible()?.unwrap_or_default();
+    Ok(matches!(answer.to_lowercase().as_str(), "y" | "yes"))
 }
 
 /// So many secrets, in words.
