@@ -28,6 +28,8 @@ class Variables(Case):
         self.assertEqual(self.sh(f"{folders} --keep-case -- printenv TF_VAR_pw"), "x\n")
         shown = self.sh(f"D=1 {folders} --env-file a.env -- sh -c 'echo $A $B $C ${{D-unset}} $SMTP $LEVEL'")
         self.assertEqual(shown, "new old debug unset own debug\n")
+        kept = self.sh(f"D=1 LEVEL= {folders} --env-file a.env --preserve-env -- printenv D LEVEL A")
+        self.assertEqual(kept, "1\n\nnew\n")
         self.assertNotIn("LEVEL", self.sh("holdfast run --env-file a.env -- env"))
         self.fails(0, f"no secrets below {self.app}/typo", f"{folders} --prefix $APP/typo -- true")
         self.fails(2, "--keep-case", f"{folders} --only TF_VAR_pw -- true")

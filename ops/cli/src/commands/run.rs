@@ -64,6 +64,9 @@ pub(crate) struct Run {
     /// Do not convert names to upper case, as TF_VAR_db_password needs.
     #[arg(long)]
     keep_case: bool,
+    /// Variables that are already set keep their values, unmasked.
+    #[arg(long)]
+    preserve_env: bool,
     /// Give the program the token in use, as HOLDFAST_TOKEN.
     #[arg(long)]
     pass_token: bool,
@@ -136,6 +139,7 @@ impl Run {
             allow: self.allow.clone(),
             optional: self.optional.clone(),
             keep_case: selection.keep_case || self.keep_case,
+            preserve_env: self.preserve_env,
             ..selection
         })
     }

@@ -43,6 +43,8 @@ pub(crate) struct Selection {
     /// Variables and folders that may be missing.
     pub(crate) optional: Vec<String>,
     pub(crate) keep_case: bool,
+    /// Leaves out the variables that this process has, so that the program inherits them.
+    pub(crate) preserve_env: bool,
     /// Each secret of a folder also gets the name of its full path, unless another variable has that name.
     pub(crate) also_full_paths: bool,
     /// What is odd about the env files.
@@ -148,6 +150,9 @@ impl Selection {
                 several(&withheld),
                 withheld.join(",")
             ));
+        }
+        if self.preserve_env {
+            selected.variables.remove_if(|name| std::env::var_os(name).is_some());
         }
         Ok(selected)
     }
