@@ -1,30 +1,34 @@
 //! `holdfast secret rollback`.
 
 use clap::Args;
-use proto_client::v1::{self, proposed_item::Change};
+use proto_client::{
+    Client,
+    v1::{self, proposed_item::Change},
+};
 
-use super::{Expect, wrote};
+use super::{Expect, state, wrote};
 use crate::{
     commands::{
         change::{Proposal, item},
         located,
     },
-    exit::{Doing, Failure},
+    exit::{Doing, Exit, Failure},
     numbers,
+    output::time,
     settings::Session,
 };
 
 /// Makes a new version with the value of an older one.
 #[derive(Args)]
 #[command(after_help = "Examples:
-  holdfast secret rollback db/password v3
+  holdfast secret rollback db/password
   holdfast secret rollback db/password 3 --if-version 5")]
 pub(crate) struct Rollback {
     /// Path of the secret.
     path: String,
-    /// The version whose value to restore.
+    /// The version to restore (default: the previous one).
     #[arg(value_parser = numbers::version)]
-    version: u64,
+    version: Option<u64>,
     /// Write only if this is the newest version (check-and-set).
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     if_version: Option<u64>,
@@ -36,15 +40,46 @@ impl Rollback {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, path) = located(session, &client, &self.path).await?;
-        let expect = Expect { if_absent: false, if_version: self.if_version }.message();
+        let (version, if_version) = match self.version {
+            Some(version) => (version, self.if_version),
+            None => {
+                let (previous, newest) = self.last_two_versions(&client, &environment, &path).await?;
+                session.out.note(&format!("the version to restore is v{previous}"));
+                (previous, self.if_version.or(Some(newest)))
+            }
+        };
+        let expect = Expect { if_absent: false, if_version }.message();
         if self.proposal.propose {
-            let item = item(&path, expect, Change::RollbackTo(self.version));
+            let item = item(&path, expect, Change::RollbackTo(version));
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
-        let request =
-            v1::RollbackRequest { environment: environment.clone(), path: path.clone(), to_version: self.version, expect };
+        let request = v1::RollbackRequest { environment: environment.clone(), path: path.clone(), to_version: version, expect };
         let answer = client.secrets().rollback(request).await;
-        let answer = answer.doing(|| format!("roll {path} back to v{}", self.version))?;
+        let answer = answer.doing(|| format!("roll {path} back to v{version}"))?;
         wrote(session, &path, &environment, &answer)
+    }
+
+    /// Skips no version and revives no expired value: for that, the user has to name the version.
+    async fn last_two_versions(&self, client: &Client, environment: &str, path: &str) -> Result<(u64, u64), Failure> {
+        let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
+        let mut versions =
+            client.secrets().history(request).await.doing(|| format!("find the previous version of {path}"))?.versions;
+        versions.sort_by_key(|version| version.version);
+        let (what, typed) = (format!("cannot roll {path} back"), format!("{} -e {environment}", self.path));
+        let choose = format!("name one of the versions that `holdfast history {typed}` shows");
+        let (why, next) = match versions.as_slice() {
+            [.., newest] if newest.state() == v1::VersionState::Deleted => {
+                ("it is deleted".to_owned(), format!("run `holdfast undelete {typed}`, or {choose}"))
+            }
+            [] | [_] => return Err(Failure::new(Exit::NotFound, what, "it has no earlier version")),
+            [.., previous, _] if previous.state() != v1::VersionState::Live => {
+                (format!("v{} is {}", previous.version, state(previous)), choose)
+            }
+            [.., previous, _] if time::has_passed(previous.expires_at_ms) => {
+                (format!("v{} has expired", previous.version), choose)
+            }
+            [.., previous, newest] => return Ok((previous.version, newest.version)),
+        };
+        Err(Failure::new(Exit::Conflict, what, why).next(next))
     }
 }
