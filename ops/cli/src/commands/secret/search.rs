@@ -1,6 +1,7 @@
 //! `holdfast secret search`.
 
 use clap::Args;
+use futures::{StreamExt, stream};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
@@ -14,10 +15,11 @@ use crate::{
     transfer::several,
 };
 
+const SEARCHES_IN_FLIGHT: usize = 4;
+
 /// Finds secrets that match every filter.
 #[derive(Args)]
 #[command(after_help = "Examples:
-  holdfast secret search stripe
   holdfast secret search stripe --all
   holdfast secret search --tag billing --owner team-a
   holdfast secret search db/ --type password --custom ticket=OPS-7")]
@@ -73,7 +75,31 @@ impl Search {
         if all.is_empty() {
             session.out.note(&format!("no secret of {environment} matches all filters; --all searches every environment"));
         }
+        let names_environment = session.given_environment().is_some() || self.text.contains(':');
+        if session.out.is_terminal && session.out.is_open() && !names_environment {
+            self.note_other_environments(session, &client, &environment, &text).await;
+        }
         Ok(())
+    }
+
+    /// A person who names no environment may mean all of them. The search has already succeeded, so failures are only warnings.
+    async fn note_other_environments(&self, session: &Session, client: &Client, searched: &str, text: &str) {
+        let environments = listable_environments(client).await.unwrap_or_default();
+        let others = environments.iter().filter(|(other, is_listable)| *is_listable && other.name != searched);
+        let searches = others.map(|(other, _)| async move { (&other.name, self.find(client, &other.name, text).await) });
+        let answers: Vec<_> = stream::iter(searches).buffered(SEARCHES_IN_FLIGHT).collect().await;
+        let mut paths = Vec::new();
+        for (name, answer) in answers {
+            match answer {
+                Ok(found) => {
+                    paths.extend(found.entries.iter().chain(&found.others).map(|entry| format!("{name}:{}", entry.path)))
+                }
+                Err(failure) => session.out.warn(&format!("{failure:#}")),
+            }
+        }
+        if !paths.is_empty() {
+            session.out.note(&format!("in other environments, which --all lists: {}", several(&paths)));
+        }
     }
 
     async fn everywhere(&self, session: &Session, client: &Client) -> Result<(), Failure> {
