@@ -66,10 +66,10 @@ pub(crate) struct Put {
     /// Make it an external group: users are members while their identity provider reports this group at login.
     #[arg(long, value_name = "NAME")]
     alias: Option<String>,
-    /// The issuer whose group --alias names.
+    /// The external group's issuer.
     #[arg(long, value_name = "ISSUER", conflicts_with = "mount")]
     issuer: Option<String>,
-    /// The jwt, oidc or ldap auth mount whose group --alias names.
+    /// The external group's jwt, oidc or ldap auth mount.
     #[arg(long, value_name = "PATH")]
     mount: Option<String>,
     /// Free-form metadata. Do not put secrets here.

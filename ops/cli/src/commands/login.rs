@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 
 use self::method::{Kind, Method, Options};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{Cause, Doing, Failure},
     input,
     output::{Format, mask, people, time},
     settings::Session,
@@ -98,7 +98,14 @@ impl Login {
         if self.is_of_workload() {
             return self.keep(&session, self.as_workload(&session).await?.into(), None);
         }
-        let (granted, method) = person::log_in(&session, &self.person).await?;
+        let (granted, method) = person::log_in(&session, &self.person).await.map_err(|failure| {
+            let url = server.as_deref().unwrap_or("URL");
+            let next = format!(
+                "check the address. For a private CA, get its certificate from your administrator, and add it: \
+                 `holdfast login {url} --ca-file ca.pem`"
+            );
+            failure.next_for(&Cause::UnknownCa, next)
+        })?;
         self.keep(&session, granted, Some(method))
     }
 

@@ -64,10 +64,10 @@ pub(crate) struct Put {
     #[arg(long, value_name = "PATTERN", default_value = "")]
     path: String,
     /// Minimum number of characters.
-    #[arg(long, default_value_t = 0)]
+    #[arg(long, default_value_t = 0, hide_default_value = true)]
     min_length: u32,
-    /// Maximum number of characters.
-    #[arg(long, default_value_t = 0)]
+    /// Maximum number of characters (default: unlimited).
+    #[arg(long, default_value_t = 0, hide_default_value = true)]
     max_length: u32,
     /// Required character classes: lower, upper, digit, symbol.
     #[arg(long, value_delimiter = ',', value_name = "CLASS")]
