@@ -22,7 +22,8 @@ pub(crate) fn sentence(rejection: &Rejection) -> String {
         Rejection::Conflict { path, found, expected } => conflict(path, found, expected),
         Rejection::Violation { principal, subject, environment, hint } => {
             let hint = hint.split_once(" is ").map(|(_, own)| format!(". Did you mean {own}?")).unwrap_or_default();
-            format!("{principal} has no access to {environment} ({subject}); the attempt was recorded as a violation{hint}")
+            let subject = if subject.is_empty() { String::new() } else { format!(" ({subject})") };
+            format!("{principal} has no access to {environment}{subject}; the attempt was recorded as a violation{hint}")
         }
         Rejection::UnwrappedBefore { at_ms } => format!(
             "it was unwrapped before, at {}: if that was not you, the token was intercepted; revoke what it contained and ask for \
@@ -156,6 +157,13 @@ mod tests {
         assert_eq!(said(0, 3), "db/a does not exist, but version 3 was expected");
         assert_eq!(conflict("db/a", "v3 (deleted)", "live"), "db/a is at v3 (deleted), not live");
         assert_eq!(conflict("promotion 7", "applied", "open"), "promotion 7 is applied, but must be open");
+    }
+
+    #[test]
+    fn a_violation_without_a_path_names_only_the_environment() {
+        let (principal, environment) = ("ana".to_owned(), "production".to_owned());
+        let violation = Rejection::Violation { principal, environment, subject: String::new(), hint: String::new() };
+        assert!(sentence(&violation).starts_with("ana has no access to production; "));
     }
 
     #[test]
