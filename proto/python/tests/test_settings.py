@@ -59,7 +59,7 @@ def test_a_session_applies_below_its_project_to_its_own_cluster_until_it_expires
         principal(address=relay.address, ca_file=cluster.ca_file)
     monkeypatch.chdir(tmp_path)
     write_session(cluster, token_of("session"), -5)
-    with pytest.raises(holdfast.SecretsManagementError, match="holdfast session start"):
+    with pytest.raises(holdfast.SecretsManagementError, match=r"holdfast login URL.*holdfast session start"):
         holdfast.Client()
 
 

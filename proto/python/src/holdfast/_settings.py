@@ -100,7 +100,10 @@ def _address(text: str) -> str:
 def _local(environment: str | None) -> Settings:
     # When a session expires, its application must not switch to an empty local store.
     if project := find_project():
-        raise misconfigured(f"{project} has a .holdfast.toml but no active session; run `holdfast session start`")
+        raise misconfigured(
+            f"{project} has a .holdfast.toml but no active session or login; run `holdfast login URL`. "
+            "If a session has expired, run `holdfast session start`"
+        )
     switch = (variable("HOLDFAST_LOCAL") or "on").lower()
     if switch in ("off", "0", "false", "no"):
         raise misconfigured("no cluster is configured and HOLDFAST_LOCAL is off; set HOLDFAST_ADDR or HOLDFAST_CONFIG")
