@@ -39,3 +39,39 @@ class Spellings(Case):
         self.assertIn(f"{self.app}/b", self.sh("holdfast status -q && holdfast search $APP"))
         self.sh("holdfast policy create $APP --allow development:a:read")
         self.fails(6, "", "holdfast policy create $APP --allow development:b:read")
+
+    def test_a_rollback_without_a_version_goes_back_one_and_never_further(self):
+        self.put("a", "one")
+        self.fails(3, "no earlier version", "holdfast rollback $APP/a")
+        self.put("a", "two")
+        self.fails(6, "not v1", "holdfast rollback $APP/a --if-version 1")
+        self.assertEqual(self.sh("holdfast rollback $APP/a -q && holdfast get $APP/a"), "one")
+        self.fails(6, "v2 is deleted", "holdfast rm $APP/a --versions 2 && holdfast rollback $APP/a")
+        self.fails(6, "holdfast undelete", "holdfast rm $APP/a && holdfast rollback $APP/a")
+
+    def differences(self, arguments):
+        return {row["name"]: row["status"] for row in self.json(f"holdfast diff {arguments}")["differences"]}
+
+    def test_diff_takes_versions_and_files_unless_a_secret_has_that_name(self):
+        for path, value in [("api-key", "one"), ("api-key", "two"), ("b.json", "two")]:
+            self.put(path, value)
+        for versions in ["$APP/api-key@1", "$APP/api-key@v1 development:$APP/api-key@2"]:
+            self.assertIn(
+                "- value: one\n+ value: two", self.fails(6, "", f"holdfast diff {versions} --reveal --exit-code").stdout
+            )
+        self.write(".env", "API_KEY=two\nNEW=1\n")
+        self.assertEqual(self.differences(".env $APP"), {"NEW": "only_in_from", "b.json": "only_in_to"})
+        self.assertEqual(self.differences("$APP/ $PWD/.env"), {"NEW": "only_in_to", "b.json": "only_in_from"})
+        self.fails(2, "does not exist", "holdfast diff missing.env")
+        self.fails(2, "holdfast secret diff", "holdfast diff $APP/api-key")
+        self.put("api-key@1", "two")
+        self.sh("mkdir $APP && touch $APP/b.json && holdfast diff $APP/api-key@1 $APP/b.json --exit-code")
+
+    def test_diff_takes_the_same_path_in_an_environment_unless_that_has_the_secrets_at_its_top_level(self):
+        self.put("a", "one")
+        self.sh("holdfast env create $APP-qa && printf other | holdfast put $APP-qa:a -")
+        self.assertEqual(self.differences("$APP/ $APP-qa"), {"a": "changed"})
+        self.put("a", "one", "$APP-qa")
+        for arguments in ["development:$APP/ $APP-qa", "$APP-qa $APP", "$APP/a $APP-qa"]:
+            self.assertEqual(self.differences(arguments), {})
+        self.assertEqual(self.differences("$APP/ $APP-qa:")["a"], "changed")

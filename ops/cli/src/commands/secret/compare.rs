@@ -1,4 +1,6 @@
-//! `holdfast diff`: compares two environments, folders or secrets, and changes nothing.
+//! `holdfast diff`: compares two environments, folders, secrets or versions, or a file with a folder. It changes nothing.
+
+mod operands;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,12 +12,14 @@ use futures::future::{join, try_join4};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
-use super::difference::{Change, changes, write_changes};
+use self::operands::{Operand, counterpart, read_file};
+use super::difference::{Change, changes, read, write_changes};
 use crate::{
-    commands::{bulk, location::Location, permissions::may_each},
+    commands::{bulk, folder_of, located, location::Location, permissions::may_each},
     exit::{Exit, Failure},
     output::{mask::harmless, table},
     settings::Session,
+    transfer::Form,
     value::Plain,
 };
 
@@ -24,15 +28,15 @@ use crate::{
 #[command(after_help = "Examples:
   holdfast diff staging production
   holdfast diff staging:api/ production:api/ --names-only
-  holdfast diff api/ backend/ -e staging --reveal
+  holdfast diff .env
+  holdfast diff api/key@1 api/key@2 --reveal
 
-It covers the secrets that you may list. Each value that it compares is recorded as a read.
-`holdfast secret diff PATH` compares two versions of one secret.")]
+It covers the secrets that you may list. Each value that it compares is recorded as a read.")]
 pub(crate) struct Compare {
-    /// An environment, a folder or a secret.
+    /// An environment, folder, secret, version or file.
     from: String,
     /// What to compare it with.
-    to: String,
+    to: Option<String>,
     /// Compare only which secrets exist, and read no value.
     #[arg(long, conflicts_with = "reveal")]
     names_only: bool,
@@ -53,19 +57,77 @@ enum Verdict {
     Unknown(String),
 }
 
+/// The names of both sides, and the verdict on each secret.
+struct Comparison {
+    from: String,
+    to: String,
+    verdicts: BTreeMap<String, Verdict>,
+}
+
 type Listing = BTreeMap<String, v1::SecretSummary>;
 
 impl Compare {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (from, to) = join(Location::parse(session, &client, &self.from), Location::parse(session, &client, &self.to)).await;
+        let Comparison { from, to, verdicts } = self.compare(session, &client).await?;
+        let (same, rows): (Vec<_>, Vec<_>) = verdicts.into_iter().partition(|(_, verdict)| matches!(verdict, Verdict::Same));
+        let document = json!({
+            "from": from,
+            "to": to,
+            "values_compared": !self.names_only,
+            "same": same.len(),
+            "differences": Vec::from_iter(rows.iter().map(|(name, verdict)| verdict.document(name, self.reveal))),
+        });
+        session.out.show(&document, |out| self.write(out, (from.as_str(), to.as_str()), &rows, same.len()))?;
+        if self.exit_code && !rows.is_empty() { Err(Failure::told(Exit::Conflict)) } else { Ok(()) }
+    }
+
+    async fn compare(&self, session: &Session, client: &Client) -> Result<Comparison, Failure> {
+        use Operand::{File, Stored, Version};
+        let operands = match &self.to {
+            Some(to) => {
+                (Operand::resolve(session, client, &self.from).await?, Some(Operand::resolve(session, client, to).await?))
+            }
+            None => (Operand::of(&self.from), None),
+        };
+        let refused = |why: &str| {
+            let next = "use `holdfast diff development staging`, `holdfast diff .env FOLDER`, or `holdfast secret diff PATH` for versions";
+            Err(Failure::usage("cannot compare", why, next))
+        };
+        // Version 0 is the newest.
+        let versions = match operands {
+            (Stored(from), Some(Stored(to))) => return self.locations(session, client, from, to).await,
+            (File(file, form), None) => return self.file(session, client, (file, form), None).await,
+            (File(file, form), Some(Stored(folder))) | (Stored(folder), Some(File(file, form))) => {
+                return self.file(session, client, (file, form), Some(folder)).await;
+            }
+            (File(..), _) | (_, Some(File(..))) => return refused("a file can be compared only with a folder or an environment"),
+            (Stored(_), None) => return refused("a single argument must be a .env, .json, .yaml or .csv file, or PATH@VERSION"),
+            (Version(path, old), None) => [(path, old), (path, 0)],
+            (Version(from, old), Some(Version(to, new))) => [(from, old), (to, new)],
+            (Version(from, old), Some(Stored(to))) => [(from, old), (to, 0)],
+            (Stored(from), Some(Version(to, new))) => [(from, 0), (to, new)],
+        };
+        if self.names_only {
+            return refused("--names-only does not apply to versions");
+        }
+        compare_versions(session, client, versions).await
+    }
+
+    async fn locations(&self, session: &Session, client: &Client, first: &str, second: &str) -> Result<Comparison, Failure> {
+        let (from, to) = join(Location::parse(session, client, first), Location::parse(session, client, second)).await;
         let (mut from, mut to) = (from?, to?);
-        if to.is_folder() || from.means_folder(&client).await? || to.means_folder(&client).await? {
+        match (first == from.environment, second == to.environment) {
+            (true, false) => from = counterpart(client, from, &to).await?,
+            (false, true) => to = counterpart(client, to, &from).await?,
+            _ => {}
+        }
+        if to.is_folder() || from.means_folder(client).await? || to.means_folder(client).await? {
             (from, to) = (from.to_folder(), to.to_folder());
         }
-        let (left, right) = join(from.list(&client, false), to.list(&client, false)).await;
+        let (left, right) = join(from.list(client, false), to.list(client, false)).await;
         let (left, right) = (left?, right?);
-        for (text, location, listing) in [(&self.from, &from, &left), (&self.to, &to, &right)] {
+        for (text, location, listing) in [(first, &from, &left), (second, &to, &right)] {
             // A misspelled environment would otherwise pass for an empty folder.
             if listing.is_empty() && !location.path.is_empty() && (from.path != to.path || left.len() + right.len() == 0) {
                 let failure =
@@ -78,10 +140,10 @@ impl Compare {
             shared.iter().filter(|_| !self.names_only).map(|name| bulk::listed_version(&listing[*name])).collect()
         };
         let (mut verdicts, only_in_to, before, after) = try_join4(
-            absent(&client, &left, (&to, &right), || Verdict::OnlyInFrom),
-            absent(&client, &right, (&from, &left), || Verdict::OnlyInTo),
-            bulk::read_permitted(session, &client, &from.environment, items(&left)),
-            bulk::read_permitted(session, &client, &to.environment, items(&right)),
+            absent(client, &left, (&to, &right), || Verdict::OnlyInFrom),
+            absent(client, &right, (&from, &left), || Verdict::OnlyInTo),
+            bulk::read_permitted(session, client, &from.environment, items(&left)),
+            bulk::read_permitted(session, client, &to.environment, items(&right)),
         )
         .await?;
         verdicts.extend(only_in_to);
@@ -90,28 +152,48 @@ impl Compare {
         } else {
             verdicts.extend(shared.into_iter().cloned().zip(before.into_iter().zip(after).map(Verdict::of_values)));
         }
-        let (same, rows): (Vec<_>, Vec<_>) = verdicts
-            .into_iter()
-            .map(|(name, verdict)| (if name.is_empty() { from.path.clone() } else { name }, verdict))
-            .partition(|(_, verdict)| matches!(verdict, Verdict::Same));
-        let document = json!({
-            "from": from.to_string(),
-            "to": to.to_string(),
-            "values_compared": !self.names_only,
-            "same": same.len(),
-            "differences": Vec::from_iter(rows.iter().map(|(name, verdict)| verdict.document(name, self.reveal))),
-        });
-        session.out.show(&document, |out| self.write(out, (&from, &to), &rows, same.len()))?;
-        if self.exit_code && !rows.is_empty() { Err(Failure::told(Exit::Conflict)) } else { Ok(()) }
+        if let Some(single) = verdicts.remove("") {
+            verdicts.insert(from.path.clone(), single);
+        }
+        Ok(Comparison { from: from.to_string(), to: to.to_string(), verdicts })
     }
 
-    fn write(
+    /// Without a folder, it takes the one that `import` would write to.
+    async fn file(
         &self,
-        out: &mut dyn Write,
-        sides: (&Location, &Location),
-        rows: &[(String, Verdict)],
-        same: usize,
-    ) -> io::Result<()> {
+        session: &Session,
+        client: &Client,
+        (file, form): (&str, Form),
+        folder: Option<&str>,
+    ) -> Result<Comparison, Failure> {
+        let location = match folder {
+            Some(text) => Location::parse(session, client, text).await?.to_folder(),
+            None => folder_of(session, client, None).await.map(|(environment, path)| Location { environment, path })?,
+        };
+        let stored = location.list(client, false).await?;
+        if stored.is_empty() {
+            session.out.warn(&format!("{location} has no secrets that you may list"));
+        }
+        let local = read_file(session, file, form, &stored)?;
+        let is_first = file == self.from;
+        let (only_local, only_stored) = ordered::<fn() -> Verdict>(is_first, || Verdict::OnlyInFrom, || Verdict::OnlyInTo);
+        let mut verdicts = absent(client, &local, (&location, &stored), only_local).await?;
+        for name in stored.keys() {
+            verdicts.insert(name.clone(), if local.contains_key(name) { Verdict::Same } else { only_stored() });
+        }
+        if !self.names_only {
+            let shared: Vec<(String, Plain)> = local.into_iter().filter(|(name, _)| stored.contains_key(name)).collect();
+            let items = shared.iter().map(|(name, _)| bulk::listed_version(&stored[name])).collect();
+            let values = bulk::read_permitted(session, client, &location.environment, items).await?;
+            for ((name, own), value) in shared.into_iter().zip(values) {
+                verdicts.insert(name, Verdict::of_values(ordered(is_first, Ok(own), value)));
+            }
+        }
+        let (from, to) = ordered(is_first, file.to_owned(), location.to_string());
+        Ok(Comparison { from, to, verdicts })
+    }
+
+    fn write(&self, out: &mut dyn Write, sides: (&str, &str), rows: &[(String, Verdict)], same: usize) -> io::Result<()> {
         if !rows.is_empty() {
             table::rows(out, &["SECRET", "DIFFERENCE"], rows.iter().map(|(name, verdict)| [name.clone(), verdict.text(sides)]))?;
         }
@@ -127,10 +209,27 @@ impl Compare {
     }
 }
 
-/// The names that the other side's listing lacks. One is called missing only if the caller could have seen it there.
-async fn absent(
+fn ordered<T>(is_first: bool, one: T, other: T) -> (T, T) {
+    if is_first { (one, other) } else { (other, one) }
+}
+
+async fn compare_versions(
+    session: &Session,
     client: &Client,
-    listing: &Listing,
+    [(from, old), (to, new)]: [(&str, u64); 2],
+) -> Result<Comparison, Failure> {
+    let (from, to) = (located(session, client, from).await?, located(session, client, to).await?);
+    let (before, after) = join(read(client, &from, old), read(client, &to, new)).await;
+    let ((old, before), (new, after)) = (before?, after?);
+    let name = |(environment, path): &(String, String), version: u64| format!("{environment}:{path}@v{version}");
+    let verdicts = BTreeMap::from([(from.1.clone(), Verdict::of_values((Ok(before), Ok(after))))]);
+    Ok(Comparison { from: name(&from, old), to: name(&to, new), verdicts })
+}
+
+/// The names that the other side's listing lacks. One is called missing only if the caller could have seen it there.
+async fn absent<T>(
+    client: &Client,
+    listing: &BTreeMap<String, T>,
     (other, other_listing): (&Location, &Listing),
     missing: fn() -> Verdict,
 ) -> Result<BTreeMap<String, Verdict>, Failure> {
@@ -150,7 +249,7 @@ impl Verdict {
         }
     }
 
-    fn text(&self, (from, to): (&Location, &Location)) -> String {
+    fn text(&self, (from, to): (&str, &str)) -> String {
         match self {
             Verdict::Same => "none".to_owned(),
             Verdict::OnlyInFrom => format!("only in {from}"),

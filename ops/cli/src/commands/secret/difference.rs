@@ -22,7 +22,6 @@ use crate::{
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast secret diff db/login            the newest with the one before
-  holdfast secret diff db/login v3 v5
   holdfast secret diff db/login 3 5 --reveal")]
 pub(crate) struct Diff {
     /// Path of the secret.
@@ -59,7 +58,7 @@ impl Diff {
     }
 }
 
-async fn read(client: &Client, (environment, path): &(String, String), version: u64) -> Result<(u64, Plain), Failure> {
+pub(super) async fn read(client: &Client, (environment, path): &(String, String), version: u64) -> Result<(u64, Plain), Failure> {
     let request = v1::GetRequest { environment: environment.clone(), path: path.clone(), version };
     let answer = client.secrets().get(request).await.doing(|| format!("read {path}"))?;
     Ok((answer.version.unwrap_or_default().version, Plain::from(answer.value)))
