@@ -21,6 +21,8 @@ old=${HOLDFAST_OLD:+$(realpath "$HOLDFAST_OLD")}
 home='' kept=0 broken=0
 declare -A only_areas=()
 trap 'end_nodes; rm -rf "$home"' EXIT
+# One process compares all answers: starting Python for each takes longer than the request.
+coproc comparer { python3 -S "$here/compare.py"; }
 
 # promise WHAT COMMAND…: the command has to succeed; its last words are shown when it does not.
 promise() {
@@ -45,33 +47,12 @@ same() {
 
 # answers FILE COMMAND…: the command prints the JSON in the file. There may be new fields; an export has to be the same.
 answers() {
-    local expected=$1
+    local expected=$1 differences
     shift
     "$@" > "$home/answer" || return
-    python3 -S - "$expected" "$home/answer" << 'PY'
-import json, sys
-
-def differing(was, now, at):
-    if isinstance(was, dict) and isinstance(now, dict):
-        for name, inner in was.items():
-            yield from differing(inner, now.get(name), f"{at}/{name}")
-    elif isinstance(was, list) and isinstance(now, list) and len(was) == len(now):
-        for place, inner in enumerate(was):
-            yield from differing(inner, now[place], f"{at}/{place}")
-    elif "/warnings/" in at and isinstance(now, str) and now:
-        return  # each warning is still given; its wording is for people, and may change
-    elif was != now:
-        yield f"{at or 'all'}: was {was}, is {now}"
-
-was, now = (json.load(open(path)) for path in sys.argv[1:])
-if "records" in now:  # the journal has grown since: compare the records of then
-    was = was["records"] if isinstance(was, dict) else was
-    last = max(record["seq"] for record in was)
-    now = [record for record in now["records"] if record["seq"] <= last]
-found = [f"was {was}, is {now}"] if "/export-" in sys.argv[1] and was != now else list(differing(was, now, ""))
-if found:
-    sys.exit("\n".join(found)[:2000])
-PY
+    printf '%s\t%s\n' "$PWD/$expected" "$home/answer" >&"${comparer[1]}" || return
+    IFS= read -r -d '' -u "${comparer[0]}" differences || return
+    [ -z "$differences" ] || { printf '%s\n' "$differences" >&2; return 1; }
 }
 
 # Everything that a client of the release relies on, asked by the program $1.

@@ -26,6 +26,8 @@ start_nodes() {
         eventually grep -qs '^ready$' witness.log || return
         set -- "$@" HOLDFAST_CHECKPOINTS_EVERY_MS=3600000 "HOLDFAST_CHECKPOINTS_WITNESSES=$PWD/kept/witness/policy"
     fi
+    # Parsing the system's trust store takes long in a debug build.
+    set -- "SSL_CERT_FILE=$here/../../cluster-tests/testkit/trust-store.crt" SSL_CERT_DIR= "$@"
     for node in kit/node?; do
         env "$@" "$bin/holdfastd" server --config "$node/holdfast.toml" "${busy_machine[@]/#/--set=}" > "${node#kit/}.log" 2>&1 &
         nodes+=($!)
