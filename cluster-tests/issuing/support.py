@@ -8,7 +8,7 @@ from collections.abc import Generator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
-from testkit import Cluster, until
+from testkit import BUSY_MACHINE, Cluster, until
 from testkit.company.people import PASSWORD
 
 Json = dict[str, Any]
@@ -18,7 +18,9 @@ class RotatingCluster(Cluster):
     """Its commands run in `production`."""
 
     def __init__(self, size: int) -> None:
-        super().__init__(size, shipped_defaults=True)
+        # Failover needs the shipped timeouts, but not the shipped password hash.
+        cheap_hashes = [setting for setting in BUSY_MACHINE if setting.startswith("login.")]
+        super().__init__(size, *cheap_hashes, shipped_defaults=True)
         self.held = self.home / "held"
         self.held.mkdir()
         # On one machine, a new leader need not wait 19 seconds for what the old one has sent.
