@@ -67,11 +67,11 @@ DEFAULT: list[Suite] = [
     Script("chaos", f"{DRILLS}/chaos-smoke.sh 10s", programs=CHAOS),
     Script("newcomer", f"{DRILLS}/newcomer.sh"),
     Script("tour", f"{DRILLS}/tour.sh"),
+    Script("doctests", "cargo test --workspace --doc --quiet"),
     Pytest("deployments", "ops/released/deployments", imports=[E2E]),
     Pytest("evidence", "cluster-tests/evidence"),
     Pytest("delivery", E2E),
     Pytest("runner", "ops/testrunner/tests", imports=["ops"], programs=()),
-    Script("doctests", "cargo test --workspace --doc --quiet"),
     Nextest("timing", ["timed"], slots=PROCESSORS, exclusive=True),
 ]
 
