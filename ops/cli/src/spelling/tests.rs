@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use clap::error::ErrorKind;
+
 use super::{
     tables::{SUPERSEDED, SYNONYMS},
     tree::{find, split},

@@ -18,7 +18,7 @@ use crate::{
     input,
     masking::values_of,
     process::Signals,
-    resolver::Purpose,
+    resolver,
     settings::Session,
     value::Plain,
 };
@@ -80,7 +80,7 @@ impl Deploy {
         (signals, outcome): (&mut Signals, &mut &'static str),
     ) -> Result<(), Failure> {
         for item in &mut items {
-            item.path = within(&run.settings, &run.client, &run.record.environment, &item.path, Purpose::Write).await?;
+            item.path = within(&run.settings, &run.client, &run.record.environment, &item.path, resolver::Purpose::Write).await?;
             if !run.record.read_folders.iter().any(|folder| item.path.starts_with(folder)) {
                 run.settings
                     .out
