@@ -14,12 +14,14 @@ mod shell;
 mod signs;
 pub mod starters;
 mod syntax;
+mod tokens;
 
 pub use names::{at_home, mistyped, nearest, unknown};
 pub use places::{Places, place};
 pub use shell::shell_word;
 pub use signs::{called, is_typographic_quote, strange, unseen};
 pub use syntax::not_toml;
+pub use tokens::TOKEN_FORMATS;
 
 use zeroize::Zeroizing;
 
