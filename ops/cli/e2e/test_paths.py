@@ -87,6 +87,7 @@ class Paths(Case):
         for path in ["$APP/ZONE=eu", "$APP/CN=web", "urn:$APP", "Logging:$APP"]:
             self.assertEqual(self.sh(f"exec 2>&1; printf 1 | holdfast put {path} > /dev/null; holdfast get {path}"), "1")
         self.sh("holdfast cp $APP/CN=web $APP/CN=api && holdfast edit $APP/CN=api", EDITOR="true")
+        self.sh("printf 1 | holdfast put $APP/YQ== && holdfast edit $APP/YQ==", EDITOR="true")
         self.sh("holdfast get $APP/ZONE=eu@v1 && holdfast rm $APP/ZONE=eu && holdfast undelete $APP/ZONE=eu")
         self.assertEqual(self.sh("holdfast get $APP/ZONE=eu", HOLDFAST_TOKEN=self.token("development:*:read")), "1")
 
@@ -99,6 +100,8 @@ class Paths(Case):
         for variables in [{}, {"HOLDFAST_TOKEN": self.token("development:*:read,create,update")}]:
             self.fails(3, "did you mean production:", "holdfast put prod:$APP/new @a.env", **variables)
             self.assertEqual(self.sh("printf 2 | holdfast put prod:$APP/old -q; holdfast get prod:$APP/old", **variables), "2")
+        token = self.token(f"development:prod:{self.app}/*:read,list")
+        self.assertIn("old", self.sh("holdfast export --prefix prod:$APP/ -o json", HOLDFAST_TOKEN=token))
 
     def test_in_a_project_commands_mean_its_folder(self):
         self.write(".env", "A=1")

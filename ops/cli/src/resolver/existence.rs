@@ -9,15 +9,21 @@ use crate::{
     value::Plain,
 };
 
-/// Looks for a secret or folder in the listing of its parent. A last segment with `=` is not sent. `None` if the caller may not list it.
-pub(super) async fn is_listed(client: &Client, environment: &str, path: &str) -> Result<Option<bool>, Failure> {
+/// Looks for a secret or folder in the listing of its parent. `None` if the caller may not list `probe`, which defaults to another
+/// name in that parent. The last segment of `path` is not sent.
+pub(super) async fn is_listed(
+    client: &Client,
+    environment: &str,
+    path: &str,
+    probe: Option<String>,
+) -> Result<Option<bool>, Failure> {
     let path = path.trim_end_matches('/');
     let parent = path.rfind('/').map_or("", |end| &path[..=end]);
     // A listing omits what the caller may not see, and a denied one may raise an alert.
     let question = v1::TestPolicyRequest {
         capability: "list".to_owned(),
         environment: environment.to_owned(),
-        path: if path.contains('=') { format!("{parent}=") } else { path.to_owned() },
+        path: probe.unwrap_or_else(|| format!("{parent}=")),
         ..Default::default()
     };
     let answer = client.policies().test(question).await;

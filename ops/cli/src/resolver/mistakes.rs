@@ -5,7 +5,7 @@ use proto_client::{Client, v1};
 use super::{Purpose, environments, existence};
 use crate::{
     exit::{Exit, Failure},
-    secret_path::{is_path_character, may_be_environment},
+    secret_path::{folder, is_path_character, may_be_environment},
 };
 
 const HOW_TO_PUT: &str = "`holdfast put NAME` asks for the value, and `holdfast put NAME -` reads standard input";
@@ -24,15 +24,15 @@ pub(crate) fn check_text(text: &str) -> Result<(), Failure> {
 
 /// Refuses `NAME=value`, without sending the value.
 pub(super) async fn check_assignment(client: &Client, environment: &str, path: &str, purpose: Purpose) -> Result<(), Failure> {
-    match purpose {
-        // Base64 with padding: what precedes a slash is part of the value.
-        Purpose::Prompt if path.ends_with('=') && !path.trim_end_matches('=').contains('=') => return Err(value_as_path()),
-        Purpose::Prompt => {}
-        Purpose::Lookup | Purpose::Target if assigns_variable(path) => {}
-        _ => return Ok(()),
-    }
-    for start in up_to_assignments(path) {
-        match (existence::is_listed(client, environment, start).await?, purpose) {
+    // Base64 with padding: what precedes a slash is part of the value.
+    let is_base64 = purpose == Purpose::Prompt && path.ends_with('=') && !path.trim_end_matches('=').contains('=');
+    let is_suspect = match purpose {
+        Purpose::Prompt => true,
+        Purpose::Lookup | Purpose::Target => assigns_variable(path),
+        Purpose::Write | Purpose::Folder => false,
+    };
+    for start in up_to_segments(path, |segment| is_base64 || (is_suspect && segment.contains('='))) {
+        match (existence::is_listed(client, environment, start, None).await?, purpose) {
             (Some(true), _) => {}
             (None, Purpose::Lookup | Purpose::Target) => break,
             (_, Purpose::Lookup) => {
@@ -62,8 +62,11 @@ pub(super) async fn check_environment(
     }
     let known = environments(client).await?;
     let Some(meant) = near_miss(name, &known) else { return Ok(()) };
-    let start = up_to_assignments(path).next().unwrap_or(path);
-    let is_accepted = match (existence::is_listed(client, environment, start).await?, purpose) {
+    let start = up_to_segments(path, |segment| segment.contains('=')).first().copied().unwrap_or(path);
+    // A rule for `app/*` covers what is in the folder, not its name.
+    let probe = if purpose == Purpose::Folder || path.ends_with('/') { format!("{}=", folder(path)) } else { path.to_owned() };
+    let probe = (!path.contains('=')).then_some(probe);
+    let is_accepted = match (existence::is_listed(client, environment, start, probe).await?, purpose) {
         (Some(is_listed), _) => is_listed,
         (None, Purpose::Write | Purpose::Prompt) if !path.contains('=') => {
             existence::has_version(client, environment, path).await
@@ -95,7 +98,8 @@ fn assigns_variable(path: &str) -> bool {
     })
 }
 
-/// The path up to the end of each segment that contains `=`, shortest first.
-fn up_to_assignments(path: &str) -> impl Iterator<Item = &str> {
-    path.match_indices('=').map(move |(at, _)| path[at..].find('/').map_or(path, |end| &path[..at + end]))
+/// The path up to the end of each selected segment, shortest first.
+fn up_to_segments(path: &str, select: impl Fn(&str) -> bool) -> Vec<&str> {
+    let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
+    path.split('/').zip(ends).filter(|&(segment, _)| select(segment)).map(|(_, end)| &path[..end]).collect()
 }
