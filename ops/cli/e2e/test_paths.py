@@ -77,11 +77,20 @@ class Paths(Case):
         self.put("a", "1")
         writes = ["put {}", "set {}", "add {}", "edit {}", "secrets create --name {}", "cp $APP/a {}"]
         writes += map(self.on_terminal, ["put {}", "put staging:/{}/x", "put key=hunter2", "put hunter2/x=="])
-        for code, lines in [(2, writes), (3, ["get {}", "rm {}"])]:
+        for code, lines in [(2, writes), (3, ["get {}", "get {}/x", "rm {}"])]:
             for line in lines:
                 done = self.fails(code, "holdfast put NAME", "holdfast " + line.format("$APP/KEY=hunter2"), EDITOR="false")
                 self.assertNotIn("hunter2", done.stdout + done.stderr)
         self.assertNotIn("=hunter2", self.sh("holdfast audit query --limit 100 -o json", HOLDFAST_ENV=""))
+
+    def test_a_token_is_not_sent_unless_it_is_an_existing_path(self):
+        random = "4eC39HqLyjWD" * 3
+        lines = [(2, self.on_terminal("put $APP/sk_live_{}")), (2, "put ghp_{} <<< 1"), (3, "get ghp_{}"), (3, "rm key=ghp_{}")]
+        for code, line in lines:
+            self.assertNotIn(random, self.fails(code, "looks like a value", "holdfast " + line.format(random)).stderr)
+        self.assertNotIn(random, self.sh("holdfast audit query --limit 100 -o json", HOLDFAST_ENV=""))
+        for path in [f"$APP/ghp_{random[::-1]}", "sk_live_key", "npm_publishToken2024"]:
+            self.assertEqual(self.sh(f"exec 2>&1; printf 1 | holdfast put {path} -q; holdfast get {path}"), "1")
 
     def test_paths_with_an_equal_sign_or_a_colon_keep_working(self):
         for path in ["$APP/ZONE=eu", "$APP/CN=web", "urn:$APP", "Logging:$APP"]:

@@ -46,6 +46,9 @@ pub(crate) async fn resolve(
         None => (session.environment()?, text),
     };
     let path = full_path(session, typed, purpose)?;
+    if !typed.starts_with('/') {
+        mistakes::check_token(client, &environment, typed, &path, purpose).await?;
+    }
     // A leading slash insists on the path, except that users of Parameter Store also type `put /app/KEY=value`.
     if purpose == Purpose::Prompt || !typed.starts_with('/') {
         mistakes::check_assignment(client, &environment, &path, purpose).await?;

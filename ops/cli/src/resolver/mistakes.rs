@@ -28,22 +28,60 @@ pub(super) async fn check_assignment(client: &Client, environment: &str, path: &
     let is_base64 = purpose == Purpose::Prompt && path.ends_with('=') && !path.trim_end_matches('=').contains('=');
     let is_suspect = match purpose {
         Purpose::Prompt => true,
-        Purpose::Lookup | Purpose::Target => assigns_variable(path),
+        // A value may contain slashes.
+        Purpose::Lookup => !path.ends_with('/') && path.split('/').any(assigns_variable),
+        Purpose::Target => assigns_variable(path),
         Purpose::Write | Purpose::Folder => false,
     };
     for start in up_to_segments(path, |segment| is_base64 || (is_suspect && segment.contains('='))) {
         match (existence::is_listed(client, environment, start, None).await?, purpose) {
             (Some(true), _) => {}
             (None, Purpose::Lookup | Purpose::Target) => break,
-            (_, Purpose::Lookup) => {
-                let why = "no secret has this path, and it looks like a value, so it was not sent";
-                return Err(Failure::new(Exit::NotFound, "cannot find the secret", why).next(HOW_TO_PUT));
-            }
-            (_, Purpose::Target) => return Err(value_as_path().next(format!("{HOW_TO_PUT}. If it is a path, start it with /"))),
-            _ => return Err(value_as_path()),
+            (_, Purpose::Prompt) => return Err(value_as_path()),
+            _ => return Err(unsent(purpose)),
         }
     }
     Ok(())
+}
+
+/// Refuses a provider's token, without sending it. `typed` was resolved to `path`.
+pub(super) async fn check_token(
+    client: &Client,
+    environment: &str,
+    typed: &str,
+    path: &str,
+    purpose: Purpose,
+) -> Result<(), Failure> {
+    // A script may name the secrets of a folder after tokens, and need not be able to list them.
+    let may_be_intended = typed.contains(['/', '=']) && purpose != Purpose::Prompt;
+    if may_be_intended && purpose == Purpose::Write {
+        return Ok(());
+    }
+    for start in up_to_segments(path, |segment| segment.split(['=', ':']).any(is_token)) {
+        if !existence::is_listed(client, environment, start, None).await?.unwrap_or(may_be_intended) {
+            return Err(unsent(purpose));
+        }
+    }
+    Ok(())
+}
+
+/// A lookup keeps the exit code of a missing secret.
+fn unsent(purpose: Purpose) -> Failure {
+    let failure = if purpose == Purpose::Lookup {
+        Failure::new(Exit::NotFound, "cannot find the secret", "the path looks like a value, so it was not sent")
+    } else {
+        value_as_path()
+    };
+    failure.next(format!("{HOW_TO_PUT}. If it is a path, start it with /"))
+}
+
+/// A known prefix, then characters that look generated. `sk_live_key` and `npm_publishToken2024` are names.
+fn is_token(word: &str) -> bool {
+    let is_digit = |character: char| character.is_ascii_digit();
+    let is_generated =
+        |run: &str| run.len() >= 24 || (run.len() >= 12 && run.trim_end_matches(is_digit).matches(is_digit).count() > 1);
+    let prefixes = proto_text::TOKEN_FORMATS.iter().map(|&(prefix, _)| prefix).chain(["glpat-", "hfw_", "sk-"]);
+    prefixes.filter_map(|prefix| word.strip_prefix(prefix)).any(|rest| rest.split(['_', '-', '.', '@']).any(is_generated))
 }
 
 /// Refuses `prod:PATH` where `production` exists. `text` names no environment, and was resolved to `path`.
