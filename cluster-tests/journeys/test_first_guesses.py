@@ -106,8 +106,7 @@ def log_in(dev):
 
 
 def set_up_the_project(dev):
-    advice = dev.is_advised(4, "holdfast init", 0, FOLDER="shop")
-    dev.types(next(command for command in advice if command.startswith("holdfast init")))
+    dev.works(4, "CI= holdfast init", ("for the whole environment", ""))
     (dev.folder / ".env").write_text("".join(f"{name}={value}\n" for name, value in DOTENV.items()))
     dev.works(5, "holdfast import .env")
     assert dev.values() == DOTENV
