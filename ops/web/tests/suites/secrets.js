@@ -63,6 +63,9 @@ scenario("a path with dots reaches no other environment", async (open) => {
   const tab = await open();
   await tab.go("secrets/development");
   await tab.click("New secret");
+  await tab.fill({ Path: "shop/STRIPE_KEY=pasted", Value: "kept" });
+  await tab.click("Save");
+  await tab.sees("The path looks like a value");
   await tab.fill({ Path: "../../production/secrets/escaped", Value: "kept" });
   await tab.click("Save");
   await tab.sees("The request was refused");

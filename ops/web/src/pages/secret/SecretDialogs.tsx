@@ -5,6 +5,7 @@ import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
 import { CredentialDialog, FormDialog, openDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { dateTime } from "../../lib/format";
+import { newPath } from "../../lib/paths";
 import { href, navigate, queryString } from "../../lib/router";
 
 export interface Place {
@@ -14,8 +15,7 @@ export interface Place {
 
 export function MoveDialog({ environment, path }: Place) {
   async function submit(form: FormValues, propose?: Propose) {
-    const to = form
-      .text("to")
+    const to = newPath(form.text("to"), path)
       .replace(/\/$/, () => `/${path.split("/").at(-1)}`)
       .replace(/^\//, "");
     if (propose) return propose({ environment, items: [{ path, move_to: to }] });

@@ -11,6 +11,7 @@ import { Person } from "../../components/Person";
 import { Time } from "../../components/Text";
 import { asError } from "../../lib/hooks";
 import { parseObject } from "../../lib/json";
+import { newPath } from "../../lib/paths";
 import { href, navigate } from "../../lib/router";
 import { fileValue, isBinary } from "../../lib/values";
 import { fieldRow, fromRows, isBlank, patchOf, toRows, type Fields } from "./fields";
@@ -79,7 +80,7 @@ export function WriteDialog({ environment, path, isNew, mustPropose, listed }: P
   }
 
   async function submit(form: FormValues, propose?: Propose) {
-    const target = isNew ? form.text("path") : path;
+    const target = isNew ? newPath(form.text("path"), path) : path;
     // Metadata needs its own permission, so none is sent unless the user gave some.
     const given = Object.entries({
       description: form.text("description"),

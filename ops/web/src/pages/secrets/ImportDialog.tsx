@@ -7,6 +7,7 @@ import { Notice } from "../../components/Layout";
 import { Tags } from "../../components/Text";
 import { count } from "../../lib/format";
 import { canonical, readImport, withExistingNames } from "../../lib/import";
+import { newPath } from "../../lib/paths";
 import type { Value } from "../../lib/values";
 import { loadListing, type Listing } from "./listing";
 import { readMany } from "./read-many";
@@ -54,6 +55,7 @@ export function ImportDialog({ environment, folder }: { environment: string; fol
     setPaths(secrets.map(({ path }) => path));
   }
   async function submit(form: FormValues, propose?: Propose) {
+    newPath(form.text("folder"), folder);
     const expect = form.has("overwrite") ? undefined : { absent: true };
     const [secrets] = await read(form, await list());
     const comparable = secrets.filter(({ path, exists }) => exists && !expect && reads(environment, path));
