@@ -1,5 +1,6 @@
 """Every command resolves a path in the same way, and sends no value as one."""
 
+import json
 import os
 import re
 from concurrent.futures import ThreadPoolExecutor
@@ -109,7 +110,10 @@ class Paths(Case):
         for variables in [{}, {"HOLDFAST_TOKEN": self.token("development:*:read,create,update")}]:
             self.fails(3, "did you mean production:", "holdfast put prod:$APP/new @a.env", **variables)
             self.assertEqual(self.sh("printf 2 | holdfast put prod:$APP/old -q; holdfast get prod:$APP/old", **variables), "2")
-        token = self.token(f"development:prod:{self.app}/*:read,list")
+        token = self.token("development:*:read")
+        rule = {"environment": "development", "path": f"prod:{self.app}/*", "capabilities": ["read", "list"]}
+        self.write("policy.json", json.dumps({"rules": [rule]}))
+        self.sh("holdfast policy put $APP policy.json")
         self.assertIn("old", self.sh("holdfast export --prefix prod:$APP/ -o json", HOLDFAST_TOKEN=token))
 
     def test_in_a_project_commands_mean_its_folder(self):
