@@ -94,7 +94,7 @@ class Paths(Case):
             self.assertEqual(self.sh(f"exec 2>&1; printf 1 | holdfast put {path} -q; holdfast get {path}"), "1")
 
     def test_paths_with_an_equal_sign_or_a_colon_keep_working(self):
-        for path in ["$APP/ZONE=eu", "$APP/CN=web", "urn:$APP", "Logging:$APP"]:
+        for path in ["$APP/ZONE=eu", "$APP/CN=web", "urn:$APP", "Logging:$APP", "products:$APP"]:
             self.assertEqual(self.sh(f"exec 2>&1; printf 1 | holdfast put {path} > /dev/null; holdfast get {path}"), "1")
         self.sh("holdfast cp $APP/CN=web $APP/CN=api && holdfast edit $APP/CN=api", EDITOR="true")
         self.sh("printf 1 | holdfast put $APP/YQ== && holdfast edit $APP/YQ==", EDITOR="true")

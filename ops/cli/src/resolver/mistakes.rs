@@ -99,7 +99,7 @@ pub(super) async fn check_environment(
         return Ok(());
     }
     let known = environments(client).await?;
-    let Some(meant) = near_miss(name, &known) else { return Ok(()) };
+    let Some(meant) = near_miss(name, &known).filter(|meant| !is_other_word(&plain, meant)) else { return Ok(()) };
     let start = up_to_segments(path, |segment| segment.contains('=')).first().copied().unwrap_or(path);
     // A rule for `app/*` covers what is in the folder, not its name.
     let probe = if purpose == Purpose::Folder || path.ends_with('/') { format!("{}=", folder(path)) } else { path.to_owned() };
@@ -125,6 +125,15 @@ pub(crate) fn near_miss<'a>(name: &str, known: &'a [v1::Environment]) -> Option<
     let name = name.to_ascii_lowercase();
     proto_text::nearest(&name, names.clone())
         .or_else(|| names.find(|full| name.len() > 2 && full.replace(['a', 'e', 'i', 'o', 'u'], "").starts_with(&name)))
+}
+
+/// `products` and `developer` only begin like an environment: they are neither an abbreviation nor a typo.
+fn is_other_word(name: &str, environment: &str) -> bool {
+    name.len() > 7
+        && name.bytes().all(|byte| byte.is_ascii_lowercase())
+        && !environment.starts_with(name)
+        && !name.starts_with(environment)
+        && proto_text::mistyped(name, [environment]).is_none()
 }
 
 /// Whether the path ends like a line of a dotenv file. `CN=web`, `zone=eu` and the padding of Base64 do not.
