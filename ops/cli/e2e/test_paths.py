@@ -134,6 +134,7 @@ class Paths(Case):
         for line in ["ls", "edit", "diff development staging"]:
             self.assertNotIn("-other", self.sh(f"holdfast {line}", EDITOR="cat"))
         self.assertIn(f"{self.app}-other", self.sh("holdfast ls /"))
+        self.fails(2, "a version cannot be changed", "holdfast edit B@v1", EDITOR="true")
         self.fails(2, "unset variable", "holdfast rm -rf ''")
 
     def test_an_invalid_project_file_does_not_move_a_name_to_the_top_level(self):

@@ -11,6 +11,7 @@ use crate::{
         permissions::{may, may_each},
     },
     exit::{Doing, Exit, Failure},
+    numbers::with_version,
     settings::Session,
     value::Plain,
 };
@@ -34,7 +35,7 @@ pub(super) async fn load(
         }
     } else {
         match read(client, location).await {
-            Err(failure) if failure.exit == Exit::NotFound => {}
+            Err(failure) if failure.exit == Exit::NotFound => check_not_a_version(client, location).await?,
             result => found.push((String::new(), result)),
         }
     }
@@ -61,6 +62,19 @@ pub(super) async fn load(
     }
     failed.iter().for_each(|failure| session.out.note(&format!("{failure:#}; it is left as it is")));
     Ok((versions, values))
+}
+
+/// `get` would return a new secret named `KEY@v1` instead of version 1 of `KEY`.
+async fn check_not_a_version(client: &Client, location: &Location) -> Result<(), Failure> {
+    let Some((path, version)) = with_version(&location.path) else { return Ok(()) };
+    let secret = Location { environment: location.environment.clone(), path: path.to_owned() };
+    let current = current_versions(client, &secret).await.unwrap_or_default();
+    if current.get("").is_none_or(|newest| *newest < version) {
+        return Ok(());
+    }
+    let next =
+        format!("run `holdfast edit {secret}`; to start from v{version}, first run `holdfast rollback {secret} {version}`");
+    Err(Failure::usage(format!("cannot edit {location}"), "a version cannot be changed", next))
 }
 
 /// The secrets that are not deleted. A value is read only if the caller may not list it.
