@@ -42,9 +42,7 @@ pub(super) async fn create(session: &Session, name: &str, description: &str, fro
         client.environments().create(request).await.doing(|| format!("create the environment {name}"))?;
     }
     let created = fill(session, &client, from, name).await.inspect_err(|_| {
-        session.out.warn(&format!(
-            "{name} is incomplete, and may accept promotions without approval: run the same command again, or `holdfast env delete {name}`"
-        ));
+        session.out.warn(&format!("{name} is incomplete: run the same command again, or `holdfast env delete {name}`"));
     })?;
     session.out.done(&document(&created), &format!("created {name} with {} from {from}", secrets(created.secrets as usize)))
 }
@@ -73,8 +71,12 @@ async fn escaped_deny_rule(client: &Client, from: &str, to: &str) -> Result<Opti
 
 async fn fill(session: &Session, client: &Client, from: &str, name: &str) -> Result<v1::Environment, Failure> {
     set_approvals(client, name, 0).await?;
-    copy_environment(session, client, from, name).await?;
-    set_approvals(client, name, DEFAULT_APPROVALS).await
+    let copied = copy_environment(session, client, from, name).await;
+    let restored = set_approvals(client, name, DEFAULT_APPROVALS).await;
+    if restored.is_err() {
+        session.out.warn(&format!("{name} may accept promotions without approval"));
+    }
+    copied.and(restored)
 }
 
 async fn set_approvals(client: &Client, name: &str, approvals: u32) -> Result<v1::Environment, Failure> {
