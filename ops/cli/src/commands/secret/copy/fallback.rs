@@ -1,12 +1,13 @@
-//! Moves and copies through a node of release 0.4.0, which has no `Transfers.Apply`. Only existing targets are checked beforehand.
+//! Moves and copies through a node of release 0.4.0, which has no `Transfers.Apply`. Only targets and permissions are checked first.
 
 use futures::{StreamExt, stream};
 use proto_client::{Client, v1};
 
 use crate::{
-    commands::{bulk, expectation, location::Location, secret::partial},
+    commands::{bulk, expectation, location::Location, permissions::may_each, secret::partial},
     exit::{Cause, Doing, Exit, Failure},
     settings::Session,
+    transfer::several,
 };
 
 const IN_FLIGHT: usize = 16;
@@ -26,8 +27,9 @@ pub(super) async fn transfer(
         let item = v1::TransferItem { from: request.from.clone(), to: request.to.clone(), to_version: 0 };
         return Ok(v1::TransferResponse { written: Some(send(client, request, &item).await?), ..response });
     }
-    session.out.note("this node is too old to check permissions, rules, schedules and routes beforehand");
+    session.out.note("this node is too old to check rules, schedules and routes beforehand");
     let (items, unchanged) = select(session, client, request).await?;
+    check_permissions(client, request, &items).await?;
     if request.is_promotion() && !is_dry_run {
         response.awaiting_approval = promote(session, client, request, &items).await?;
     } else if !is_dry_run {
@@ -44,6 +46,7 @@ pub(super) async fn transfer(
                 Err(failure) => failed.push(failure),
             }
         }
+        failed.iter().skip(1).for_each(|failure| session.out.warn(&format!("{failure:#}")));
         partial(if request.is_move { "moved" } else { "copied" }, done, items.len(), failed)?;
     }
     Ok(v1::TransferResponse { items: items.into_iter().map(|(_, item)| item).collect(), unchanged, ..response })
@@ -88,6 +91,33 @@ async fn select(session: &Session, client: &Client, request: &v1::TransferReques
     items.sort_by(|one, other| one.1.to.cmp(&other.1.to));
     let unchanged = (sources.len() - items.len()) as u64;
     Ok((items, unchanged))
+}
+
+/// Without this, one denied secret would leave a folder half moved.
+async fn check_permissions(client: &Client, request: &v1::TransferRequest, items: &[Item]) -> Result<(), Failure> {
+    let (mut at_source, mut at_target) = (Vec::new(), Vec::new());
+    for (_, item) in items {
+        let (from, to) = (item.from.as_str(), item.to.as_str());
+        at_source.push((from, "read"));
+        if request.is_promotion() {
+            at_source.push((from, "promote"));
+            at_target.push((to, "promote"));
+        } else {
+            at_source.extend(request.is_move.then_some((from, "delete")));
+            at_target.push((to, if item.to_version > 0 { "update" } else { "create" }));
+        }
+    }
+    let mut missing = Vec::new();
+    for (environment, questions) in [(&request.environment, at_source), (&request.to_environment, at_target)] {
+        let answers = may_each(client, environment, questions.clone()).await?;
+        let denied = questions.into_iter().zip(answers).filter(|(_, is_allowed)| !is_allowed);
+        missing.extend(denied.map(|((path, capability), _)| format!("{environment}:{path}:{capability}")));
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let why = format!("your policies do not allow {}", several(&missing));
+    Err(Failure::new(Exit::Denied, "nothing was changed", why).next("ask an administrator for these permissions"))
 }
 
 async fn send(client: &Client, request: &v1::TransferRequest, item: &v1::TransferItem) -> Result<v1::PutResponse, Failure> {
