@@ -36,13 +36,19 @@ impl<'a> Runner<'a> {
     pub(super) async fn run(&mut self) -> Result<Vec<u64>, Stop> {
         let is_promotion = self.transfer.message.is_promotion();
         let outcome = if is_promotion { self.promote().await } else { self.copy_or_move().await.map(|()| Vec::new()) };
-        match outcome {
-            Err(Stop::Recorded(refused @ (Refused::Rejected(_) | Refused::Final { .. }))) if self.finished_items > 0 => {
-                let progress = format!("{} of {} secrets are done", self.finished_items, self.plan.items.len());
-                Err(Refused::Plain(refused.code(), format!("{refused}. {progress}: repeat the request for the rest")).into())
+        let (transfer, is_partial) = (self.transfer, !self.is_simulated && self.finished_items > 0);
+        let refused = match outcome {
+            Err(Stop::Recorded(refused @ (Refused::Rejected(_) | Refused::Final { .. }))) if is_partial => refused,
+            Err(Stop::Unrecorded(rejection)) if is_partial => {
+                let (caller, rejection) = (transfer.with_new_deadline(), *rejection);
+                let recorded = transfer.services.decided(&caller, transfer.message, Err(rejection.clone())).await?;
+                Refused::from(recorded.err().unwrap_or(rejection))
             }
-            outcome => outcome,
-        }
+            outcome => return outcome,
+        };
+        // The CLI recognizes a partial result by these words.
+        let progress = format!("{} of {} secrets are done", self.finished_items, self.plan.items.len());
+        Err(Refused::Plain(refused.code(), format!("{refused}. {progress}: repeat the request for the rest")).into())
     }
 
     async fn copy_or_move(&mut self) -> Result<(), Stop> {

@@ -216,6 +216,11 @@ async fn send(
             Err(error) if error.code == Code::Unimplemented && !error.outcome_unknown => {
                 return fallback::transfer(session, client, &request).await;
             }
+            Err(error) if error.message.contains(" secrets are done: ") => {
+                let mut failure = Failure::of_call(&format!("{verb} all secrets"), &error);
+                failure.exit = Exit::Partial;
+                return Err(failure);
+            }
             answer if request.is_promotion() => {
                 answer.doing(|| format!("copy {}:{} to {}", request.environment, request.from, request.to_environment))?
             }
