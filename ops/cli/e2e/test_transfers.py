@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 
 from command_support import CommandCase
 from harness import shared_cluster
@@ -112,6 +113,14 @@ class Transfers(CommandCase):
             self.fails(6, "expired", f"holdfast cp api/ --to staging {flag}")
             self.fails(2, "the new path of api/", f"holdfast mv api/ {'x' * 509}/ {flag}")
         self.assertEqual(self.versions(self.app), before)
+
+    def test_a_denial_is_recorded_under_the_request_id_of_its_error(self):
+        self.fill(["api/a"])
+        self.sh('holdfast policy put $APP --allow "$APP:api/*:read,list"')
+        self.sh("holdfast token create $APP --policy $APP --ttl 1h --out token")
+        error = self.fails(4, "request", "holdfast cp api/ new/ --token-file token").stderr
+        request = re.findall(r"request ([0-9a-f-]{36})", error)[0]
+        self.assertIn('"denied"', self.sh(f"holdfast audit query --request {request} -o json"))
 
     def test_a_large_copy_needs_few_promotions(self):
         self.fill([f"one/{number}" for number in range(1100)])

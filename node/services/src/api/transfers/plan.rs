@@ -116,7 +116,12 @@ impl Transfer<'_> {
         } else {
             (Operation::SecretHistory, Command::History { environment, path: convert::path(path)? })
         };
-        match self.services.decided(&self.caller.again().doing(operation), self.message, Ok(command)).await? {
+        let mut caller = self.caller.again().doing(operation);
+        // A denial ends the request, so it is recorded under the id that the caller's error shows.
+        if matches!(self.services.foresee(&caller, &command), Some(Rejection::Denied { .. } | Rejection::Violation { .. })) {
+            caller = self.with_new_deadline().doing(operation);
+        }
+        match self.services.decided(&caller, self.message, Ok(command)).await? {
             Ok(_) | Err(Rejection::NotFound { .. }) => Ok(()),
             Err(rejection) => Err(Stop::Recorded(rejection.into())),
         }
