@@ -136,6 +136,7 @@ class Transfers(CommandCase):
         self.fails(2, "--to staging", "holdfast cp $APP:shop/a b -e staging")
         self.fails(2, "two environments", "holdfast cp shop/a production:b --to staging")
         self.sh("holdfast cp shop/ prod/ && holdfast cp shop/ prod && holdfast cp $APP-qa:shop/a b")
+        self.sh("holdfast mv $APP:shop/a b -e staging && holdfast get b")
 
     def test_a_move_names_the_project_file_that_has_the_old_folder(self):
         self.fill(["shop/a"])

@@ -110,7 +110,7 @@ pub(crate) async fn copy_environment(session: &Session, client: &Client, from: &
 impl Transfer {
     async fn run(&self, session: &Session, mut request: v1::TransferRequest) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (from, to) = self.paths.resolve(session, &client).await?;
+        let (from, to) = self.paths.resolve(session, &client, request.is_move).await?;
         (request.environment, request.from) = (from.environment.clone(), from.path.clone());
         (request.to_environment, request.to) = (to.environment.clone(), to.path.clone());
         request.assume_approved = self.proposal.propose;

@@ -27,7 +27,12 @@ pub(super) struct Paths {
 
 impl Paths {
     /// Either both are folders, or neither is.
-    pub(super) async fn resolve(&self, session: &Session, client: &Client) -> Result<(Location, Location), Failure> {
+    pub(super) async fn resolve(
+        &self,
+        session: &Session,
+        client: &Client,
+        is_move: bool,
+    ) -> Result<(Location, Location), Failure> {
         let from = if self.recursive || matches!(self.from.as_str(), "" | "/") {
             Location::parse(session, client, &self.from).await?.to_folder()
         } else {
@@ -43,7 +48,7 @@ impl Paths {
         }
         let environment = self.to_env.as_ref().unwrap_or(&from.environment);
         let mut to = match &self.to {
-            Some(text) => self.target(session, client, &from, environment, text).await?,
+            Some(text) => self.target(session, client, &from, environment, text, is_move).await?,
             None => Location { environment: environment.clone(), path: String::new() },
         };
         if self.to_env.is_some() && to.environment != *environment {
@@ -79,6 +84,7 @@ impl Paths {
         from: &Location,
         environment: &str,
         text: &str,
+        is_move: bool,
     ) -> Result<Location, Failure> {
         if (from.is_folder() || text.is_empty())
             && let Some(whole) = Location::of_environment(client, text).await?
@@ -90,7 +96,8 @@ impl Paths {
         if self.to_env.is_some() || with_environment(client, text).await?.is_some() {
             return Ok(to);
         }
-        if let Some(flag) = session.environment_flag().filter(|flag| *flag != from.environment) {
+        // A move never leaves its environment.
+        if let Some(flag) = session.environment_flag().filter(|flag| !is_move && *flag != from.environment) {
             let why = format!("the source is in {}, but -e names {flag}", from.environment);
             return Err(Failure::usage("the target's environment is ambiguous", why, format!("use --to {flag}, or omit -e")));
         }
@@ -104,7 +111,7 @@ impl Paths {
             if let Some(meant) = resolver::near_miss(text, &known)
                 && to.to_folder().list(client, true).await?.is_empty()
             {
-                let next = format!("write --to {meant} for the environment, or {}/ for a new folder", to.path);
+                let next = format!("copy with --to {meant} for the environment, or write {}/ for a new folder", to.path);
                 return Err(not_found(format!("{text} is neither an environment nor a folder")).next(next));
             }
         }
