@@ -122,6 +122,14 @@ class Transfers(CommandCase):
         request = re.findall(r"request ([0-9a-f-]{36})", error)[0]
         self.assertIn('"denied"', self.sh(f"holdfast audit query --request {request} -o json"))
 
+    def test_a_copy_that_stops_between_batches_is_partial(self):
+        self.fill([f"one/{number}" for number in range(65)])
+        self.add_token()
+        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0")
+        self.sh("holdfast detect canary add one/0 && holdfast detect set canary --action suspend")
+        self.addCleanup(self.sh, "holdfast detect set canary --reset")
+        self.fails(9, "64 of 65", "holdfast cp one/ --to $APP-qa --token-file token")
+
     def test_a_large_copy_needs_few_promotions(self):
         self.fill([f"one/{number}" for number in range(1100)])
         first, again = (self.fails(6, "needs approval", "holdfast cp one/ --to staging -o json").stdout for _ in range(2))
