@@ -38,6 +38,8 @@ class PreviewEnvironments(CommandCase):
         self.fails(4, "same command again", f"{CREATE} {self.limited('$APP-pr:api/b:promote')}")
         self.fails(6, "needs approval", "holdfast cp api/a --to $APP-pr")
         self.assert_includes(self.json(CREATE), {"secrets": 3, "approvals": 1})
+        deleted = self.fails(0, "copies of 3 secrets", "holdfast env delete $APP-pr --destroy-secrets --yes")
+        self.assertNotIn("still has", deleted.stderr)
 
     def test_a_copy_evades_no_approval_or_deny_rule(self):
         self.fails(6, "exists already", "holdfast env create production --from $APP")

@@ -51,7 +51,7 @@ async fn destroy_all(session: &Session, client: &Client, name: &str, confirmed: 
         return Err(Failure::new(Exit::Conflict, "nothing was destroyed", why).next("check that it is unused, and try again"));
     }
     let paths = destroy::paths_with_values(client, name, listed).await?;
-    destroy::all_versions(session, client, name, &paths).await
+    destroy::all_versions(session, client, name, &paths, false).await
 }
 
 /// The list in the server's refusal, such as `routes, secrets (a, b)`.

@@ -46,7 +46,7 @@ pub(super) async fn recursive(session: &Session, client: &Client, text: &str, pr
             session,
             &format!("Permanently destroy all versions of {} in {place} ({})?", secrets(paths.len()), several(&paths)),
         )?;
-        all_versions(session, client, &environment, &paths).await?;
+        all_versions(session, client, &environment, &paths, true).await?;
     }
     let document = json!({ "environment": environment, "destroyed": paths });
     session.out.done(&document, &format!("destroyed {} in {place}", secrets(paths.len())))
@@ -72,8 +72,14 @@ async fn path_with_value(client: &Client, environment: &str, secret: v1::SecretS
     Ok(history.versions.iter().any(|version| version.state() != v1::VersionState::Destroyed).then_some(secret.path))
 }
 
-/// Destroys nothing unless the caller's policies allow all of it.
-pub(crate) async fn all_versions(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<(), Failure> {
+/// Destroys nothing unless the caller's policies allow all of it. Without `lists_copies`, remaining copies are only counted.
+pub(crate) async fn all_versions(
+    session: &Session,
+    client: &Client,
+    environment: &str,
+    paths: &[String],
+    lists_copies: bool,
+) -> Result<(), Failure> {
     let questions = paths.iter().map(|path| (path.as_str(), "destroy")).collect();
     let allowed = may_each(client, environment, questions).await?;
     let denied: Vec<_> = paths.iter().zip(allowed).filter_map(|(path, is_allowed)| (!is_allowed).then_some(path)).collect();
@@ -83,17 +89,22 @@ pub(crate) async fn all_versions(session: &Session, client: &Client, environment
     }
     let calls: Vec<_> = paths.iter().map(|path| one(client, environment, path)).collect();
     let mut answers = stream::iter(calls).buffered(CALLS_IN_FLIGHT);
-    let (mut done, mut failed) = (0, Vec::new());
+    let (mut done, mut copied, mut failed) = (0, 0_usize, Vec::new());
     while !failed.last().is_some_and(bulk::is_fatal)
         && let Some(answer) = answers.next().await
     {
         match answer {
             Ok(answer) => {
-                answer.warning.iter().chain(&answer.copies).for_each(|warning| session.out.warn(warning));
+                copied += usize::from(!answer.copies.is_empty());
+                let copies = answer.copies.iter().filter(|_| lists_copies);
+                answer.warning.iter().chain(copies).for_each(|warning| session.out.warn(warning));
                 done += 1;
             }
             Err(failure) => failed.push(failure),
         }
+    }
+    if copied > 0 && !lists_copies {
+        session.out.warn(&format!("copies of {} may remain outside {environment}", secrets(copied)));
     }
     partial("destroyed", done, paths.len(), failed)
         .map_err(|failure| failure.next("fix that, and run the same command again for the remaining secrets"))
