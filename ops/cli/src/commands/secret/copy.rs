@@ -221,6 +221,10 @@ async fn send(
                 failure.exit = Exit::Partial;
                 return Err(failure);
             }
+            Err(error) if error.code == Code::DeadlineExceeded && request.is_of_folder() && session.has_own_timeout() => {
+                let next = "a whole folder is one request: repeat it with a longer --timeout";
+                return Err(Failure::of_call(&format!("{verb} all secrets"), &error).next(next));
+            }
             answer if request.is_promotion() => {
                 answer.doing(|| format!("copy {}:{} to {}", request.environment, request.from, request.to_environment))?
             }
