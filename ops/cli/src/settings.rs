@@ -26,6 +26,7 @@ use std::{
 
 use proto_client::Token;
 
+pub(crate) use self::client::LONG_TIMEOUT;
 use self::credentials::{TokenFrom, login_name, read_token, write_private};
 pub(crate) use self::{
     bare::Bare,

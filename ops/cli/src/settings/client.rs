@@ -10,7 +10,7 @@ use super::{Session, state_home, timelines};
 use crate::{exit::Failure, input};
 
 /// The time limit of work that grows with the stored data, once a node has accepted it.
-const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
+pub(crate) const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long a call waits for rate limits, unless the user has set a timeout.
 const RATE_LIMIT_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -31,12 +31,8 @@ impl Session {
 
     /// A client for calls whose work grows with the stored data.
     pub(crate) async fn client_for_long_calls(&self) -> Result<Client, Failure> {
-        Ok(self.for_long_calls(&self.client().await?))
-    }
-
-    /// The same for a client that exists, with its connections.
-    pub(crate) fn for_long_calls(&self, client: &Client) -> Client {
-        if self.has_own_timeout() { client.clone() } else { client.with_attempt_timeout(LONG_TIMEOUT) }
+        let client = self.client().await?;
+        Ok(if self.has_own_timeout() { client } else { client.with_attempt_timeout(LONG_TIMEOUT) })
     }
 
     /// A client of other nodes than the settings name, with everything else as they say.

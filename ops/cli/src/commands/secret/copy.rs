@@ -26,7 +26,7 @@ use crate::{
         edits::{EditLog, Mode},
         table,
     },
-    settings::{PROJECT_FILE, Session, is_ci},
+    settings::{LONG_TIMEOUT, PROJECT_FILE, Session, is_ci},
 };
 
 /// Copies newest versions.
@@ -208,7 +208,8 @@ async fn send(
     log: &EditLog,
     mut request: v1::TransferRequest,
 ) -> Result<v1::TransferResponse, Failure> {
-    let patient = if request.is_of_folder() { session.for_long_calls(client) } else { client.clone() };
+    // `--timeout` is chosen for one secret. For a folder it limits the search for a node, not the work.
+    let patient = if request.is_of_folder() { client.with_attempt_timeout(LONG_TIMEOUT) } else { client.clone() };
     let (mut options, verb) = (log.options(), if request.is_move { "move" } else { "copy" });
     loop {
         request.options = Some(options.clone());
@@ -220,10 +221,6 @@ async fn send(
                 let mut failure = Failure::of_call(&format!("{verb} all secrets"), &error);
                 failure.exit = Exit::Partial;
                 return Err(failure);
-            }
-            Err(error) if error.code == Code::DeadlineExceeded && request.is_of_folder() && session.has_own_timeout() => {
-                let next = "a whole folder is one request: repeat it with a longer --timeout";
-                return Err(Failure::of_call(&format!("{verb} all secrets"), &error).next(next));
             }
             answer if request.is_promotion() => {
                 answer.doing(|| format!("copy {}:{} to {}", request.environment, request.from, request.to_environment))?
