@@ -104,13 +104,14 @@ class Paths(Case):
     def test_a_mistyped_environment_creates_nothing_but_an_existing_path_works(self):
         self.write("a.env", "A=1")
         self.sh("holdfast put /prod:$APP/old @a.env")
-        lines = ["put Production:$APP/a @a.env", "put prd:$APP/a @a.env", "import a.env --prefix prod:$APP/a", "edit PROD:$APP/a"]
+        lines = ["put Production:$APP/a @a.env", "put prd:$APP/a @a.env", "import a.env --prefix prod:x$APP", "edit PROD:$APP/a"]
         for line in lines:
             self.fails(3, f"did you mean production:{self.app}/a?", f"holdfast {line}", EDITOR="false")
         for variables in [{}, {"HOLDFAST_TOKEN": self.token("development:*:read,create,update")}]:
-            self.fails(3, "did you mean production:", "holdfast put prod:$APP/new @a.env", **variables)
+            self.fails(3, "did you mean production:", "holdfast put prod:x$APP/new @a.env", **variables)
             self.assertEqual(self.sh("printf 2 | holdfast put prod:$APP/old -q; holdfast get prod:$APP/old", **variables), "2")
         token = self.token("development:*:read")
+        self.assertIn("not in production", self.sh("holdfast put prod:$APP/more @a.env 2>&1"))
         rule = {"environment": "development", "path": f"prod:{self.app}/*", "capabilities": ["read", "list"]}
         self.write("policy.json", json.dumps({"rules": [rule]}))
         self.sh("holdfast policy put $APP policy.json")

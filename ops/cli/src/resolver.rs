@@ -54,7 +54,7 @@ pub(crate) async fn resolve(
         mistakes::check_assignment(client, &environment, &path, purpose).await?;
     }
     if named.is_none() {
-        mistakes::check_environment(client, text, &environment, &path, purpose).await?;
+        mistakes::check_environment(session, client, text, &environment, &path, purpose).await?;
     }
     Ok((environment, path))
 }

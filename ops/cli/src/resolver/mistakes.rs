@@ -6,6 +6,7 @@ use super::{Purpose, environments, existence};
 use crate::{
     exit::{Exit, Failure},
     secret_path::{folder, is_path_character, may_be_environment},
+    settings::Session,
 };
 
 const HOW_TO_PUT: &str = "`holdfast put NAME` asks for the value, and `holdfast put NAME -` reads standard input";
@@ -86,6 +87,7 @@ fn is_token(word: &str) -> bool {
 
 /// Refuses `prod:PATH` where `production` exists. `text` names no environment, and was resolved to `path`.
 pub(super) async fn check_environment(
+    session: &Session,
     client: &Client,
     text: &str,
     environment: &str,
@@ -112,6 +114,14 @@ pub(super) async fn check_environment(
         (None, _) => purpose == Purpose::Lookup,
     };
     if is_accepted {
+        return Ok(());
+    }
+    // A script may keep adding secrets to a folder that has such a name.
+    if let Some((top, _)) =
+        path.split_once('/').filter(|(top, _)| purpose != Purpose::Prompt && top.contains(':') && !top.contains('='))
+        && existence::is_listed(client, environment, top, Some(format!("{top}/="))).await? == Some(true)
+    {
+        session.out.warn(&format!("{top}/ is a folder in {environment}, not in {meant}"));
         return Ok(());
     }
     let rest = if rest.contains('=') { "PATH" } else { rest };
