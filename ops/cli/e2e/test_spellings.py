@@ -62,7 +62,7 @@ class Spellings(Case):
         self.write(".env", "API_KEY=two\nNEW=1\n")
         self.assertEqual(self.differences(".env $APP"), {"NEW": "only_in_from", "b.json": "only_in_to"})
         self.assertEqual(self.differences("$APP/ $PWD/.env"), {"NEW": "only_in_to", "b.json": "only_in_from"})
-        self.fails(2, "does not exist", "holdfast diff missing.env")
+        self.fails(2, "no such file", "holdfast diff missing.env")
         self.fails(2, "holdfast secret diff", "holdfast diff $APP/api-key")
         self.put("api-key@1", "two")
         self.sh("mkdir $APP && touch $APP/b.json && holdfast diff $APP/api-key@1 $APP/b.json --exit-code")

@@ -25,7 +25,7 @@ use crate::{
 /// `holdfast secret destroy -r`.
 pub(super) async fn recursive(session: &Session, client: &Client, text: &str, proposal: &Proposal) -> Result<(), Failure> {
     let (environment, path) = located(session, client, text).await?;
-    if path.is_empty() {
+    if path.trim_matches('/').is_empty() {
         let why = "it would select the whole environment, and may come from an unset variable";
         return Err(Failure::usage("an empty path was given", why, "name a folder, or use `holdfast env delete`"));
     }
