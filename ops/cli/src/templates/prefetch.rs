@@ -44,7 +44,7 @@ pub(super) fn certain_lookups(mut source: &str) -> Vec<&str> {
 
 fn may_redefine_secret(keyword: &str, tokens: &[&str]) -> bool {
     match keyword {
-        "macro" => tokens.contains(&"secret"),
+        "macro" => tokens.iter().take_while(|token| **token != "(").any(|token| *token == "secret"),
         "set" | "with" => tokens.split(|token| *token == "secret").skip(1).any(|after| after.first() != Some(&"(")),
         _ => false,
     }
