@@ -104,7 +104,7 @@ class Paths(Case):
     def test_a_mistyped_environment_creates_nothing_but_an_existing_path_works(self):
         self.write("a.env", "A=1")
         self.sh("holdfast put /prod:$APP/old @a.env")
-        lines = ["put Production:$APP/a @a.env", "put prd:$APP/a @a.env", "import a.env --prefix prod:x$APP", "edit PROD:$APP/a"]
+        lines = ["put Production:$APP/a @a.env", "put prd:$APP/a @a.env", "import a.env --prefix prd:$APP/a", "edit PROD:$APP/a"]
         for line in lines:
             self.fails(3, f"did you mean production:{self.app}/a?", f"holdfast {line}", EDITOR="false")
         for variables in [{}, {"HOLDFAST_TOKEN": self.token("development:*:read,create,update")}]:
