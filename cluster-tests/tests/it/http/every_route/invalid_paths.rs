@@ -40,6 +40,8 @@ fn variants(method: &str, message: &MessageDescriptor, valid: &Map<String, Value
     let mut found = Vec::new();
     for field in message.fields().filter(|field| !field.is_map()) {
         let values: Vec<Value> = match field.kind() {
+            // The prefix of a generated value.
+            Kind::String if message.name().contains("Generat") => Vec::new(),
             Kind::String => invalid_text(method, field.name()).into_iter().map(Value::from).collect(),
             Kind::Message(inner) if depth > 0 => {
                 let part = valid.get(field.name()).and_then(|part| part.get(0).unwrap_or(part).as_object());
