@@ -7,19 +7,17 @@ use crate::decide::areas::break_glass;
 use crate::decide::concurrent_edits::{self, LastWrites};
 use crate::decide::guard::notice::Recent;
 use crate::decide::{
-    Answer, Context, FOUNDER, authenticate, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
+    Answer, Context, FOUNDER, authenticate, check_size, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
 };
 use crate::event::Event;
 use crate::identity::{IdentityEvent, user_principal};
 use crate::ids::{Accessor, PrincipalName, RequestId, Revision, Stamp, Times, TokenHash};
-use crate::limits;
 use crate::operation::ROLE_IDS_LEVEL;
 use crate::record::Digest;
 use crate::rejection::Rejection;
 use crate::role_ids;
 use crate::state::{FinalAnswer, Misfit, State};
 use crate::token::Token;
-use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
@@ -193,18 +191,6 @@ impl Head {
         }
         events
     }
-}
-
-/// What does not fit a batch would take everything down that is decided beside it.
-pub(crate) fn check_size((events, answer): (Vec<Event>, Answer)) -> Result<(Vec<Event>, Answer), Rejection> {
-    let bytes = codec::encoded_bytes(&events);
-    if bytes <= limits::DECISION_BYTES_MAX {
-        return Ok((events, answer));
-    }
-    let most = limits::DECISION_BYTES_MAX;
-    Err(Rejection::Limit(format!(
-        "the request needs {bytes} bytes in the log, but the limit is {most}: split it into smaller requests"
-    )))
 }
 
 /// The token that was made by logging in just now.

@@ -1,6 +1,6 @@
 //! Ways in for the tests of this crate (`tests/it`) and of the engine, and for nobody else: what stands behind a decision, and parts of the state by themselves.
 
-use crate::decide::Answer;
+use crate::decide::{self, Answer};
 use crate::event::Event;
 use crate::head;
 use crate::ids::{EnvironmentName, SecretId, Stamp};
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 /// # Errors
 /// When they are too large; the refusal says how large they may be.
 pub fn check_size(events: Vec<Event>) -> Result<(), Rejection> {
-    head::check_size((events, Answer::Done)).map(drop)
+    decide::check_size((events, Answer::Done)).map(drop)
 }
 
 /// What it takes besides to use `capability` on a setting of clients of Vault: one of these rights, over what is called so. Nothing is said of other

@@ -70,11 +70,8 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::DeleteRole { name } => system(Operation::RoleDelete, name.to_string()),
         C::TestPolicy(question) => {
             let environment = question.environment.as_ref().map(ToString::to_string).unwrap_or_default();
-            (
-                Operation::PolicyTest,
-                environment,
-                format!("{} {}", question.capability.word(), path_or_placeholder(&question.subject)),
-            )
+            let subject = path_or_placeholder(&question.subject);
+            (Operation::PolicyTest, environment, format!("{} {subject}", question.capability.word()))
         }
         C::SimulatePolicy { name, .. } => system(Operation::PolicySimulate, name.to_string()),
         C::Keys(command) => command.describe(),

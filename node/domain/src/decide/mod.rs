@@ -58,6 +58,7 @@ use crate::rejection::Rejection;
 use crate::state::acl::Delegation;
 use crate::state::{Permit, State};
 use crate::token::Token;
+use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -400,4 +401,16 @@ impl Desk<'_> {
             Err(_) => rejection,
         }
     }
+}
+
+/// What does not fit a batch would take everything down that is decided beside it.
+pub(crate) fn check_size((events, answer): (Vec<Event>, Answer)) -> Result<(Vec<Event>, Answer), Rejection> {
+    let bytes = codec::encoded_bytes(&events);
+    if bytes <= limits::DECISION_BYTES_MAX {
+        return Ok((events, answer));
+    }
+    let most = limits::DECISION_BYTES_MAX;
+    Err(Rejection::Limit(format!(
+        "the request needs {bytes} bytes in the log, but the limit is {most}: split it into smaller requests"
+    )))
 }

@@ -2,9 +2,8 @@
 
 use super::areas::acl;
 use super::areas::protection::ReadBudget;
-use super::{Answer, Context, Decided, Desk, authenticate, decide};
+use super::{Answer, Context, Decided, Desk, authenticate, check_size, decide};
 use crate::command::Command;
-use crate::head::check_size;
 use crate::ids::Stamp;
 use crate::limits;
 use crate::operation::FOLDERS_LEVEL;

@@ -152,11 +152,7 @@ impl LoginCommand {
             LoginCommand::Provider(provided) => return provided.login.describe(),
             LoginCommand::Flawed { operation, subject, .. } => (*operation, subject.clone()),
             LoginCommand::SshPassword { environment, folder, .. } => {
-                return (
-                    Operation::SshPasswordUse,
-                    environment.to_string(),
-                    crate::quoting::path_or_placeholder(folder).to_owned(),
-                );
+                return (Operation::SshPasswordUse, environment.to_string(), folder.clone());
             }
         };
         (operation, String::new(), subject)

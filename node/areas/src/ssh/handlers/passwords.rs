@@ -6,6 +6,7 @@ use node_domain::areas::ssh::{LoginOnce, Part, PasswordWish, SshCommand, SshGive
 use node_domain::identity::LoginCommand;
 use node_domain::ids::{Accessor, EnvironmentName};
 use node_domain::operation::Operation;
+use node_domain::quoting::path_or_placeholder;
 use node_domain::{Answer, Command, Rejection};
 use node_services::api::convert;
 use node_services::request::{Call, Reply};
@@ -48,7 +49,9 @@ impl SshService {
         let (caller, message) = self.0.receive_login(call, Operation::SshPasswordUse);
         let hash = self.0.sealing.token_hash(message.password.trim());
         let login = match convert::environment(&message.environment) {
-            Ok(environment) => LoginCommand::SshPassword { environment, folder: message.folder.clone(), hash },
+            Ok(environment) => {
+                LoginCommand::SshPassword { environment, folder: path_or_placeholder(&message.folder).to_owned(), hash }
+            }
             // A login has no token, so as a malformed request it would be refused for that instead.
             Err(rejection) => LoginCommand::Flawed { operation: Operation::SshPasswordUse, subject: String::new(), rejection },
         };
