@@ -24,7 +24,7 @@ use crate::{
     handle::Raft,
     machine::Reply,
     role,
-    types::{Payload, TypeConfig},
+    types::{Payload, TypeConfig, Vote},
 };
 
 /// Why a payload has no answer.
@@ -124,7 +124,8 @@ impl Proposer {
     }
 
     /// Queues `payload` before it returns, so that two calls in order enter the log in order.
-    pub(crate) fn propose(&self, payload: Bytes) -> Proposal {
+    /// With `vote`, Raft refuses it unless that is still this node's vote.
+    pub(crate) fn propose(&self, payload: Bytes, vote: Option<Vote>) -> Proposal {
         if payload.len() > PAYLOAD_BYTES_MAX {
             return Proposal::refused(ProposeError::TooLarge { bytes: payload.len() });
         }
@@ -137,8 +138,13 @@ impl Proposer {
         let (responder, answer) = ProgressResponder::complete_only();
         let raft = self.raft.clone();
         // Without `unconstrained` a task that has used up its budget would be told to wait though there is room.
-        let mut queueing =
-            Box::pin(coop::unconstrained(async move { raft.client_write_ff(Payload(payload), Some(responder)).await }));
+        let mut queueing = Box::pin(coop::unconstrained(async move {
+            let mut write = raft.write(Payload(payload)).responder(responder);
+            if let Some(vote) = vote {
+                write = write.with_leader(vote.leader_id);
+            }
+            write.await
+        }));
         match queueing.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Ok(())) => Proposal(State::Entered(answer, self.raft.clone())),
             Poll::Ready(Err(fatal)) => Proposal::refused(ProposeError::Stopped(fatal.to_string())),

@@ -182,7 +182,12 @@ impl Replica {
     /// # Errors
     /// Through the proposal: see [`ProposeError`](crate::ProposeError).
     pub fn propose(&self, payload: Bytes) -> Proposal {
-        self.inner.proposer.propose(payload)
+        self.inner.proposer.propose(payload, None)
+    }
+
+    /// As [`propose`](Replica::propose), but the payload enters the log only if this node still leads in `term`.
+    pub fn propose_in_term(&self, term: u64, payload: Bytes) -> Proposal {
+        self.inner.proposer.propose(payload, Some(Vote::new_committed(term, self.id())))
     }
 
     /// Who leads, as far as this node knows.

@@ -109,8 +109,12 @@ async fn leadership_goes_to_the_node_it_is_handed_to(net: Net) {
     let new = world.others(old)[0];
     world.replica(old).transfer_leader(new).await.unwrap();
     assert_eq!(world.leader_among(&[new]).await, new);
-    let last = world.write_at(new, "after").await;
-    world.all_hold(last, &["before", "after"]).await;
+    world.write_at(new, "after").await;
+    let term = world.replica(new).status().term;
+    let late = world.replica(new).propose_in_term(term - 1, Bytes::from_static(b"late")).await;
+    assert!(matches!(late, Err(ProposeError::NotLeader { .. })), "{late:?}");
+    let (last, _) = world.replica(new).propose_in_term(term, Bytes::from_static(b"current")).await.unwrap();
+    world.all_hold(last, &["before", "after", "current"]).await;
     world.finish().await;
 }
 

@@ -4,6 +4,7 @@
 //! (pipelining). Among many callers, it waits a moment until half of them share it (`crowd`). The head is built after a read barrier in
 //! the leader's term and dropped on any doubt; batches that rest on a dropped head are refused by the machine, because their ground has moved.
 
+mod pipeline;
 mod rebase;
 
 use crate::clock::agreed::AgreedClock;
@@ -15,6 +16,7 @@ use futures::StreamExt;
 use futures::stream::FuturesOrdered;
 use node_domain::ids::{Revision, Times};
 use node_domain::{Answer, Ask, Batch, Command, Decision, Head, Rejection};
+use pipeline::Pipeline;
 use proto_record::codec::{self, Kind};
 use raft::transport::{AwaitedCommit, AwaitedCommits, Interest};
 use raft::{Proposal, ProposeError, Replica, Reply};
@@ -27,8 +29,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Batches in flight at most.
-const PIPELINE_MAX: usize = 4;
 /// A batch with this many decisions does not wait for the one in flight.
 const FULL_DECISIONS: usize = 256;
 /// A batch is cut when it has grown to this; the largest command may come on top.
@@ -185,11 +185,12 @@ pub struct Proposer {
     /// Since when it waits for the members' clocks.
     unsure_since: Option<Instant>,
     head: Option<Head>,
+    /// The term in which the head was built.
+    term: u64,
     rebaser: Rebaser,
     gathering: Gathering,
     crowd: Crowd,
-    /// Whether no batch is in flight.
-    is_idle: bool,
+    pipeline: Pipeline,
     /// Cancelled, and replaced, when the batches in flight will not be waited for any more.
     stranded: CancellationToken,
     awaited: AwaitedCommits,
@@ -208,10 +209,11 @@ impl Proposer {
             pace,
             unsure_since: None,
             head: None,
+            term: 0,
             rebaser: Rebaser::default(),
             gathering,
             crowd: Crowd::default(),
-            is_idle: true,
+            pipeline: Pipeline::default(),
             stranded,
             awaited,
         }
@@ -240,7 +242,6 @@ impl Proposer {
             if let Some(until) = waits_until.filter(|until| *until != crowd_wait.deadline()) {
                 crowd_wait.as_mut().reset(until);
             }
-            self.is_idle = flights.is_empty();
             tokio::select! {
                 biased;
                 Some(landed) = flights.next(), if !flights.is_empty() => self.landed(landed),
@@ -275,6 +276,8 @@ impl Proposer {
         if !self.clock.is_compared() && unsure_since.elapsed() < UNSURE_MAX {
             return tokio::time::sleep(BARRIER_RETRY).await;
         }
+        self.term = self.replica.status().term;
+        self.pipeline = Pipeline::default();
         match self.replica.read_barrier().await {
             Ok(_) => {
                 let state = self.published.view().state.clone();
@@ -301,7 +304,7 @@ impl Proposer {
         };
         if self.gathering.decisions.is_empty() {
             self.gathering.based_on = head.revision();
-            if planted::is_back("stale-head") && self.is_idle {
+            if planted::is_back("stale-head") && self.pipeline.is_empty() {
                 self.gathering.based_on = self.published.view().state.revision();
             }
         }
@@ -335,7 +338,7 @@ impl Proposer {
 
     /// Sends off the batch that was gathered, if it is due. Returns until when it waits, where nothing is in flight and it waits all the same.
     fn cut(&mut self, flights: &mut Flights) -> Option<Instant> {
-        let waits = flights.len() >= PIPELINE_MAX || (!flights.is_empty() && !self.gathering.is_full());
+        let waits = !self.pipeline.has_room() || (!flights.is_empty() && !self.gathering.is_full());
         if self.gathering.decisions.is_empty() || waits {
             return None;
         }
@@ -353,10 +356,13 @@ impl Proposer {
 
     fn send_off(&mut self, payload: Bytes, waiting: Vec<Waiting>, interest: Interest, flights: &mut Flights) {
         metrics::histogram!("holdfast_batch_decisions").record(waiting.len() as f64);
+        self.pipeline.proposed(waiting.len());
         self.rebaser.proposed(payload.clone(), interest.is_change);
         // Before it is proposed: it may be sent, and the news of its commit may come, right after.
         let awaited = self.awaited.expect_next(interest);
-        let flight = InFlight { proposal: self.replica.propose(payload), waiting, awaited };
+        let proposal =
+            if keeps_old_head() { self.replica.propose(payload) } else { self.replica.propose_in_term(self.term, payload) };
+        let flight = InFlight { proposal, waiting, awaited };
         let (stranded, began) = (self.stranded.clone(), Instant::now());
         flights.push_back(Box::pin(async move {
             let outcome = tokio::select! {
@@ -389,6 +395,7 @@ impl Proposer {
 
     fn landed(&mut self, Landed { outcome, waiting, took }: Landed) {
         self.rebaser.finished();
+        self.pipeline.finished(matches!(outcome, Ok((_, Reply::Accepted { .. }))));
         let undecided = match outcome {
             Ok((_, Reply::Accepted { revision })) => {
                 self.crowd.answered(waiting.len(), took);
