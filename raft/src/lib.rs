@@ -47,5 +47,5 @@ pub use read_node::{READ_NODE_IDS, is_read_node};
 pub use replica::{ReadError, Replica, StartError};
 pub use role::{Leader, Role};
 pub use snapshot_file::SnapshotFile;
-pub use status::{FollowerStatus, OtherVoters, ReplicaStatus};
+pub use status::{FollowerStatus, ReplicaStatus};
 pub use types::{Member, Payload, TypeConfig};

@@ -3,11 +3,9 @@
 //! - News of a commit: raft sends it to every node in a message of its own, and each node answers. While callers ask one after the other, these
 //!   are half of all messages between the nodes. A node needs the news to apply changes, and to answer callers that wait for their own record.
 //!   Where the answers themselves bring it, as [`commit_news`](crate::Replica::commit_news), raft need not hurry.
-//! - Entries: a majority has to have each at once, and the nodes whose callers wait for it. For any other node, one message and one sync take the
-//!   place of several. If a node of the majority fails, this one has the entries a few milliseconds later, and can take its place.
+//! - Entries for standbys and read nodes: no commit waits for them, so they get entries in groups unless their own callers wait.
 //!
-//! Entries that change the state, and the news of their commit, wait least: only for the next ones of the same caller.
-//! No commit waits for standbys, so they get everything in groups unless their own callers wait.
+//! Voters get every entry at once, so that the fastest majority commits it and one slow disk or link delays nobody.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,7 +24,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, Sleep, sleep};
 
 use crate::{
-    status::OtherVoters,
+    read_node::is_read_node,
     types::{Entry, Payload, TypeConfig},
 };
 
@@ -34,8 +32,8 @@ use crate::{
 const NEWS_WAIT: Duration = Duration::from_millis(10);
 /// The same for a change and its news. A caller who goes on writing is back before that.
 const CHANGE_WAIT: Duration = Duration::from_millis(2);
-/// How long entries wait for more. Callers notice it when a node of the majority fails.
-const ENTRIES_WAIT: Duration = Duration::from_millis(5);
+/// How long entries for a read node wait for more.
+const READ_NODE_WAIT: Duration = Duration::from_millis(5);
 /// How long anything waits that goes to a standby. It adds to what a promotion can lose, and saves the leader most messages.
 const STANDBY_WAIT: Duration = Duration::from_millis(25);
 /// So many entries, and so many bytes of them, are worth a message.
@@ -61,8 +59,8 @@ pub struct Interest {
 #[must_use]
 pub struct AwaitedCommit {
     all: AwaitedCommits,
-    /// Who is to have it at once.
-    takers: Vec<Who>,
+    /// Nodes whose callers wait for it.
+    asking: BTreeSet<u64>,
     /// Who waits for its commit.
     listeners: Vec<Who>,
 }
@@ -72,17 +70,17 @@ type Who = Option<u64>;
 
 #[derive(Default)]
 struct Payloads {
-    under_way: usize,
     awaited: BTreeMap<Who, Awaited>,
-    voters: Option<OtherVoters>,
     standbys: BTreeSet<u64>,
 }
 
 /// What a node waits for.
 #[derive(Default)]
 struct Awaited {
-    /// Payloads under way that it is to have at once.
+    /// Payloads under way that its callers wait for.
     entries: usize,
+    /// The newest of these that has committed. The voters can commit it before it is sent to this node.
+    newest_entry: u64,
     /// Payloads under way whose commits it waits for.
     commits: usize,
     /// The newest entry whose commit was one of these.
@@ -90,27 +88,18 @@ struct Awaited {
 }
 
 impl AwaitedCommits {
-    /// Says who waits for the payload that is proposed next. Every payload has to be announced, or none.
+    /// Says who waits for the payload that is proposed next.
     pub fn expect_next(&self, Interest { is_change, asking, listening }: Interest) -> AwaitedCommit {
         let mut payloads = self.0.lock();
-        let majority = payloads.voters.as_ref().and_then(|voters| voters.majority_with(&asking));
-        let all = || asking.iter().copied().map(Some).chain([None]).collect();
-        let takers: Vec<Who> = majority.map_or_else(all, |nodes| nodes.into_iter().map(Some).collect());
         let listeners: Vec<Who> = listening.into_iter().map(Some).chain(is_change.then_some(None)).collect();
-        payloads.under_way += 1;
-        takers.iter().for_each(|who| payloads.of(*who).entries += 1);
+        asking.iter().for_each(|node| payloads.of(Some(*node)).entries += 1);
         listeners.iter().for_each(|who| payloads.of(*who).commits += 1);
-        AwaitedCommit { all: self.clone(), takers, listeners }
+        AwaitedCommit { all: self.clone(), asking, listeners }
     }
 
     /// Names the standbys, whose messages may wait longer.
     pub fn set_standbys(&self, standbys: BTreeSet<u64>) {
         self.0.lock().standbys = standbys;
-    }
-
-    /// Says what is known of the other voters; without that every entry goes to all nodes at once.
-    pub fn know(&self, voters: Option<OtherVoters>) {
-        self.0.lock().voters = voters;
     }
 }
 
@@ -118,6 +107,10 @@ impl AwaitedCommit {
     /// The payload has committed as entry `index`. The news may have yet to be sent.
     pub fn has_committed(self, index: u64) {
         let mut payloads = self.all.0.lock();
+        for node in &self.asking {
+            let awaited = payloads.of(Some(*node));
+            awaited.newest_entry = awaited.newest_entry.max(index);
+        }
         for who in &self.listeners {
             let awaited = payloads.of(*who);
             awaited.newest = awaited.newest.max(index);
@@ -128,8 +121,7 @@ impl AwaitedCommit {
 impl Drop for AwaitedCommit {
     fn drop(&mut self) {
         let mut payloads = self.all.0.lock();
-        payloads.under_way -= 1;
-        self.takers.iter().for_each(|who| payloads.of(*who).entries -= 1);
+        self.asking.iter().for_each(|node| payloads.of(Some(*node)).entries -= 1);
         self.listeners.iter().for_each(|who| payloads.of(*who).commits -= 1);
     }
 }
@@ -144,10 +136,10 @@ impl Payloads {
         self.awaited.get(&who).is_some_and(|awaited| awaited.commits > 0 || awaited.newest > told)
     }
 
-    /// Whether others have at once what is under way, and `node` need not.
-    fn is_spared(&self, node: u64) -> bool {
-        let is_to_have = |who: Who| self.awaited.get(&who).is_some_and(|awaited| awaited.entries > 0);
-        self.under_way > 0 && !is_to_have(None) && !is_to_have(Some(node))
+    /// Whether callers at `node` may be waiting for one of `entries`, or for a later one.
+    fn has_callers(&self, node: u64, entries: &[Entry]) -> bool {
+        let Some(awaited) = self.awaited.get(&Some(node)) else { return false };
+        awaited.entries > 0 || entries.first().is_some_and(|first| first.log_id.index <= awaited.newest_entry)
     }
 }
 
@@ -186,16 +178,15 @@ impl<S> Joined<S> {
         if payloads.is_commit_awaited(Some(self.node), self.told) {
             return None;
         }
-        let has_callers = payloads.awaited.get(&Some(self.node)).is_some_and(|awaited| awaited.entries > 0);
-        if payloads.standbys.contains(&self.node) && !has_callers && request.entries.iter().all(is_proposed) {
+        let may_wait = request.entries.iter().all(is_proposed) && !payloads.has_callers(self.node, &request.entries);
+        if may_wait && payloads.standbys.contains(&self.node) {
             return Some(STANDBY_WAIT);
         }
         let news = if payloads.is_commit_awaited(None, self.told) { CHANGE_WAIT } else { NEWS_WAIT };
         if request.entries.is_empty() {
             return Some(news);
         }
-        let may_wait = request.entries.iter().all(is_proposed) && payloads.is_spared(self.node);
-        may_wait.then_some(news.min(ENTRIES_WAIT))
+        (may_wait && is_read_node(self.node)).then_some(news.min(READ_NODE_WAIT))
     }
 
     /// Ready when the held request has waited long enough.
@@ -255,10 +246,7 @@ mod tests {
     use openraft::testing::log_id;
 
     use super::*;
-    use crate::{
-        status::{FollowerStatus, ReplicaStatus},
-        types::Vote,
-    };
+    use crate::{read_node::READ_NODE_IDS, types::Vote};
 
     /// It changes the state.
     fn change() -> Interest {
@@ -273,13 +261,6 @@ mod tests {
     /// It is awaited by callers at a node, which hears of it with their answers.
     fn heard_at(node: u64) -> Interest {
         Interest { asking: BTreeSet::from([node]), ..Interest::default() }
-    }
-
-    /// What leader 1 knows of 2 and 3, which lacks less.
-    fn voters() -> Option<OtherVoters> {
-        let follower = |id, lag| FollowerStatus { id, matched: None, lag, acknowledged: Some(Duration::ZERO) };
-        let status = ReplicaStatus { id: 1, followers: vec![follower(2, 9), follower(3, 0)], ..ReplicaStatus::default() };
-        status.other_voters(|_| true)
     }
 
     fn request(entries: &[u64], committed: u64) -> Request {
@@ -344,12 +325,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_change_goes_to_a_majority_at_once_and_to_the_others_soon() {
+    async fn every_voter_gets_entries_at_once_and_a_read_node_soon() {
         let awaited = AwaitedCommits::default();
-        awaited.know(voters());
         let patience = |node| Joined::new(futures::stream::empty(), node, awaited.clone()).patience(&request(&[5], 4));
+        let nodes = [2, 3, READ_NODE_IDS.start];
+        let _read = awaited.expect_next(heard_at(2));
+        assert_eq!(nodes.map(patience), [None, None, Some(READ_NODE_WAIT)]);
         let _change = awaited.expect_next(change());
-        assert_eq!([2, 3].map(patience), [Some(CHANGE_WAIT), None]);
+        assert_eq!(nodes.map(patience), [None, None, Some(CHANGE_WAIT)]);
     }
 
     #[tokio::test]
@@ -364,19 +347,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_node_that_no_majority_needs_gets_several_entries_at_once_and_what_is_awaited_with_all_before_it() {
-        let awaited = AwaitedCommits::default();
-        awaited.know(voters());
+    async fn a_read_node_gets_entries_in_groups_unless_its_own_callers_wait() {
+        let (awaited, node) = (AwaitedCommits::default(), READ_NODE_IDS.start);
         let (sender, requests) = mpsc::unbounded();
-        let mut joined = Joined::new(requests, 2, awaited.clone());
+        let mut joined = Joined::new(requests, node, awaited.clone());
         let send = |request| sender.unbounded_send(request).unwrap();
-        let read = awaited.expect_next(Interest::default());
         send(request(&[5], 4));
         send(request(&[], 5));
         send(request(&[6, 7], 5));
         assert!(joined.next().now_or_never().is_none());
-        assert_eq!(told(joined.next().await), Some((3, 5)), "a majority may wait for them after all");
-        for interest in [asked_at(2), heard_at(2), Interest { is_change: true, ..heard_at(2) }] {
+        assert_eq!(told(joined.next().await), Some((3, 5)));
+        for interest in [asked_at(node), heard_at(node), Interest { is_change: true, ..heard_at(node) }] {
             send(request(&[8], 7));
             assert!(joined.next().now_or_never().is_none());
             let awaited = awaited.expect_next(interest);
@@ -384,8 +365,8 @@ mod tests {
             assert_eq!(joined.next().now_or_never().map(told), Some(Some((2, 7))));
             drop(awaited);
         }
-        drop(read);
+        awaited.expect_next(heard_at(node)).has_committed(10);
         send(request(&[10], 7));
-        assert_eq!(joined.next().now_or_never().map(told), Some(Some((1, 7))), "nobody is known to have it");
+        assert_eq!(joined.next().now_or_never().map(told), Some(Some((1, 7))), "it committed before it was sent");
     }
 }

@@ -283,7 +283,6 @@ impl Proposer {
                 let state = self.published.view().state.clone();
                 self.pace = Pace::new(self.clock.paced(&state));
                 self.head = Some(Head::new(state));
-                self.awaited.know(None);
             }
             Err(error) => {
                 tracing::debug!(%error, "the leader is not ready yet");
@@ -377,14 +376,13 @@ impl Proposer {
         }));
     }
 
-    /// Tells those who wait where this node leads and nobody has followed for a while, and chooses anew which nodes a majority needs.
+    /// Tells those who wait where this node leads and nobody has followed for a while.
     fn look_around(&mut self) {
         let (voters, status) = (self.replica.voters(), self.replica.status());
         let silence_max = STRANDED.max(self.replica.config().election_max);
         if voters.len() > 1 && status.quorum_acknowledged.is_some_and(|ago| ago > silence_max) {
             self.give_up_waiting();
         }
-        self.awaited.know(status.other_voters(|id| voters.contains(&id)));
     }
 
     /// Whoever waits is told that the outcome is unknown: the batches may still commit, here or under another leader.
