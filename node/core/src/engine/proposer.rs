@@ -1,7 +1,7 @@
 //! The leader's desk: decides commands one after the other on a head, gathers decisions into batches, answers when they commit.
 //!
-//! Commit at once when idle; while batches are in flight the next one gathers (group commit), and a full one joins them
-//! (pipelining). Among many callers, it waits a moment until half of them share it (`crowd`). The head is built after a read barrier in
+//! Commit at once when idle; while batches are in flight the next one gathers (group commit), and joins them when it is full or due
+//! (`pipeline`). Among many callers, it waits a moment until half of them share it (`crowd`). The head is built after a read barrier in
 //! the leader's term and dropped on any doubt; batches that rest on a dropped head are refused by the machine, because their ground has moved.
 
 mod pipeline;
@@ -226,7 +226,7 @@ impl Proposer {
         let mut look = tokio::time::interval(LOOK);
         look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut flights: Flights = FuturesOrdered::new();
-        let mut crowd_wait = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
+        let mut batch_wait = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
         loop {
             let leading = role.borrow().leads() && !*stalled.borrow();
             if (!leading && !keeps_old_head()) || self.head.is_none() {
@@ -239,8 +239,8 @@ impl Proposer {
                 self.build_head().await;
             }
             let waits_until = self.cut(&mut flights);
-            if let Some(until) = waits_until.filter(|until| *until != crowd_wait.deadline()) {
-                crowd_wait.as_mut().reset(until);
+            if let Some(until) = waits_until.filter(|until| *until != batch_wait.deadline()) {
+                batch_wait.as_mut().reset(until);
             }
             tokio::select! {
                 biased;
@@ -251,7 +251,7 @@ impl Proposer {
                 }
                 Ok(()) = stalled.changed() => self.give_up_waiting(),
                 _ = look.tick(), if !flights.is_empty() => self.look_around(),
-                () = &mut crowd_wait, if waits_until.is_some() => {}
+                () = &mut batch_wait, if waits_until.is_some() => {}
                 submission = submissions.recv(), if !self.gathering.is_full() => {
                     let Some(submission) = submission else { break };
                     self.take(submission, leading);
@@ -335,15 +335,15 @@ impl Proposer {
         }
     }
 
-    /// Sends off the batch that was gathered, if it is due. Returns until when it waits, where nothing is in flight and it waits all the same.
+    /// Sends off the batch that was gathered, if it is due. Otherwise returns when it will be, unless it has to wait for a commit.
     fn cut(&mut self, flights: &mut Flights) -> Option<Instant> {
-        let waits = !self.pipeline.has_room() || (!flights.is_empty() && !self.gathering.is_full());
-        if self.gathering.decisions.is_empty() || waits {
+        let decisions = self.gathering.decisions.len();
+        if decisions == 0 || !self.pipeline.has_room() {
             return None;
         }
-        let crowd = self.crowd.awaited(self.gathering.decisions.len()).filter(|_| !self.gathering.is_full());
-        if crowd.is_some() {
-            return crowd;
+        let until = self.pipeline.waits_until(decisions).or_else(|| self.crowd.awaited(decisions));
+        if until.is_some() && !self.gathering.is_full() {
+            return until;
         }
         let mut gathering = std::mem::take(&mut self.gathering);
         let interest = std::mem::take(&mut gathering.interest);
@@ -355,7 +355,7 @@ impl Proposer {
 
     fn send_off(&mut self, payload: Bytes, waiting: Vec<Waiting>, interest: Interest, flights: &mut Flights) {
         metrics::histogram!("holdfast_batch_decisions").record(waiting.len() as f64);
-        self.pipeline.proposed(waiting.len());
+        self.pipeline.proposed(waiting.len(), payload.len());
         self.rebaser.proposed(payload.clone(), interest.is_change);
         // Before it is proposed: it may be sent, and the news of its commit may come, right after.
         let awaited = self.awaited.expect_next(interest);
