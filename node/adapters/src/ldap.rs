@@ -260,6 +260,12 @@ impl Directory {
         matches!(fault, Fault::Refused(why) if why.ends_with(BIND_ADVICE))
     }
 
+    /// Whether the server answered that it cannot check a password now.
+    #[must_use]
+    pub fn is_busy(fault: &Fault) -> bool {
+        matches!(fault, Fault::Away(why) if why.ends_with(session::BUSY_ADVICE))
+    }
+
     /// Whether somebody in particular looks for people.
     fn has_finder(&self) -> bool {
         !self.finder.user.is_empty() && !self.finder.password.expose().is_empty()

@@ -203,6 +203,13 @@ impl Asker {
         self.last_refused.lock().as_ref().and_then(|uri| uri.path().rsplit('/').next().map(str::to_owned))
     }
 
+    /// After a login that no gRPC service has handled: the connection no longer counts against the limits for unauthenticated clients.
+    pub(crate) fn mark_logged_in(&self) {
+        if let Some(visitor) = &self.visitor {
+            visitor.is_known_now();
+        }
+    }
+
     /// A call of this caller for the request context itself, without a service.
     pub(crate) fn direct<T>(&self, message: T) -> Call<T> {
         let mut headers = HeaderMap::new();

@@ -52,6 +52,7 @@ const METRICS: &[Metric] = &[
     counter("holdfast_operations_lost_total", "operation", "Requests without an outcome: no leader, or none in time"),
     counter("holdfast_http_requests_total", "code", "Answers to requests over plain HTTP, by status code"),
     counter("holdfast_throttled_total", "", "Requests refused by a rate limit"),
+    counter("holdfast_logins_shed_total", "", "Logins refused because of overload"),
     counter("holdfast_refusals_unrecorded_total", "", "Refused unauthenticated requests that have no audit record of their own"),
     counter("holdfast_connections_refused_total", "", "Client connections refused at the connection limit"),
     counter("holdfast_requests_forwarded_total", "outcome", "Requests for another member's client port: sent or unreachable"),

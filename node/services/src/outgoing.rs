@@ -86,6 +86,14 @@ impl Outgoing {
         Ok(builder)
     }
 
+    /// A hash of what the file of `outgoing.ca` contains now.
+    pub(crate) async fn ca_digest(&self) -> Result<Option<blake3::Hash>, String> {
+        let Some(path) = self.config.ca.clone() else { return Ok(None) };
+        let read = raft::offload(move || ambient::read("outgoing.ca", &path).map_err(|error| error.to_string())).await;
+        let pem = read.map_err(|error| error.to_string())??;
+        Ok(Some(blake3::hash(&pem)))
+    }
+
     /// The file of `outgoing.ca`, and its certificates.
     pub(crate) fn private_cas(&self) -> Result<Option<PrivateCas>, String> {
         let Some(path) = &self.config.ca else { return Ok(None) };

@@ -18,6 +18,8 @@ use crate::wire::{Duplex, Wire};
 
 /// An attribute that no entry has (RFC 4511): the entry is wanted without any.
 pub(super) const NOTHING: &str = "1.1";
+/// Ends the error of a bind that the server was too busy to check.
+pub(super) const BUSY_ADVICE: &str = "check the load of the LDAP server";
 /// What begins TLS on a connection that has none.
 const BEGIN_TLS: &str = "1.3.6.1.4.1.1466.20037";
 /// Largest message of a server, in bytes: an entry with the attributes that are wanted.
@@ -85,7 +87,9 @@ impl Session {
         let answer = self.bind(entry, password).await?;
         match answer.code {
             LdapResultCode::Success => Ok(true),
-            LdapResultCode::Busy | LdapResultCode::Unavailable => Err(self.away(&words(&answer))),
+            LdapResultCode::Busy | LdapResultCode::Unavailable => {
+                Err(Fault::Away(format!("{} is busy ({}): {BUSY_ADVICE}", self.server, words(&answer))))
+            }
             LdapResultCode::OperationsError
             | LdapResultCode::ProtocolError
             | LdapResultCode::AuthMethodNotSupported

@@ -12,6 +12,7 @@ use node_domain::ids::{Accessor, TokenHash};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
 use node_services::authn::job_tokens::Refusal;
+use node_services::authn::turns::Unchecked;
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
 use zeroize::Zeroizing;
@@ -39,15 +40,21 @@ impl PipelinesService {
         let mut tries = TRIES;
         loop {
             tries -= 1;
-            let login = self.check(caller, message, hash).await.unwrap_or_else(|rejection| LoginCommand::Flawed {
-                operation: Operation::PipelineBegin,
-                subject: parse_name(&message.name).map(|name| pipeline_path(name.as_str())).unwrap_or_default(),
-                rejection,
-            });
+            let login = match self.check(caller, message, hash).await {
+                Ok(login) => login,
+                Err(unchecked) => LoginCommand::Flawed {
+                    operation: Operation::PipelineBegin,
+                    subject: parse_name(&message.name).map(|name| pipeline_path(name.as_str())).unwrap_or_default(),
+                    rejection: unchecked.into_rejection()?,
+                },
+            };
+            let lacks_keys =
+                matches!(&login, LoginCommand::Pipeline(run) if run.verdict.as_ref().is_err_and(|why| why == KEYS_UNAVAILABLE));
             match self.0.decided(caller, message, Ok(Command::Login(Box::new(login)))).await? {
                 Ok(done) => return response(&done.view.state, &text, &hash),
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 Err(Rejection::NotLoggedIn(why)) if why == KEYS_UNAVAILABLE => return Err(Refused::unavailable(why)),
+                Err(Rejection::Throttled { .. }) if lacks_keys => return Err(Refused::unavailable(KEYS_UNAVAILABLE)),
                 Err(rejection) => return Err(rejection.into()),
             }
         }
@@ -58,18 +65,20 @@ impl PipelinesService {
         caller: &Caller,
         message: &v1::BeginPipelineRunRequest,
         token: TokenHash,
-    ) -> Result<LoginCommand, Rejection> {
+    ) -> Result<LoginCommand, Unchecked> {
         caller.admitted()?;
         let name = parse_name(&message.name)?;
         if (1..RETRY_KEY_BYTES_MIN).contains(&message.retry_key.len()) {
-            return Err(Rejection::invalid(format!("retry_key must have at least {RETRY_KEY_BYTES_MIN} random bytes")));
+            return Err(Rejection::invalid(format!("retry_key must have at least {RETRY_KEY_BYTES_MIN} random bytes")).into());
         }
         let known = self.0.view().state.areas().pipelines.get(&name).cloned();
         let verdict = match &known {
-            Some(pipeline) => self.0.authn.verify_job(pipeline, message.jwt.trim()).await.map_err(|refusal| match refusal {
-                Refusal::Invalid(why) => why,
-                Refusal::KeysUnavailable => KEYS_UNAVAILABLE.to_owned(),
-            }),
+            Some(pipeline) => match self.0.authn.verify_job(pipeline, message.jwt.trim(), caller.waiter()).await {
+                Ok(job) => Ok(job),
+                Err(Refusal::Invalid(why)) => Err(why),
+                Err(Refusal::KeysUnavailable) => Err(KEYS_UNAVAILABLE.to_owned()),
+                Err(Refusal::Busy) => return Err(Unchecked::Busy),
+            },
             // The leader refuses the version, or says that there is no such pipeline.
             None => Err(String::new()),
         };

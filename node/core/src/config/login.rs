@@ -14,7 +14,7 @@ pub struct LoginConfig {
     pub password_passes: u32,
     /// Number of Argon2id lanes (parallelism), at most 16.
     pub password_lanes: u32,
-    /// Number of passwords that are checked concurrently, 1 to 64. A few more logins are queued; the rest are refused.
+    /// Number of passwords that are checked concurrently, 1 to 64. Others wait.
     pub passwords_at_once: usize,
     /// Accept short or easily guessed passwords, secret ids and tokens. For development, and for scripts that were written for Vault.
     pub weak_passwords: bool,

@@ -8,7 +8,9 @@ mod request;
 pub use reply::CallerIdentity;
 pub use request::SignedRequest;
 
-use super::key_sets::{KeySets, body};
+use super::key_sets::{KeySets, check_address};
+use super::providers::NoAnswer;
+use super::turns::{Busy, Waiter};
 use proto_cloud::aws::partition::{Partition, service_address};
 use serde_json::{Map, Value};
 
@@ -34,6 +36,7 @@ pub(crate) enum Failure {
     Rejected(String),
     /// STS gave no usable answer, for this cause.
     Unavailable(String),
+    Busy(Busy),
 }
 
 impl Sts {
@@ -54,15 +57,26 @@ impl Sts {
         format!("{}/", self.endpoint.replace("{region}", region))
     }
 
-    pub(crate) async fn identify(&self, sets: &KeySets, signed: &SignedRequest) -> Result<CallerIdentity, Failure> {
+    pub(crate) async fn identify(
+        &self,
+        sets: &KeySets,
+        signed: &SignedRequest,
+        waiter: Waiter,
+    ) -> Result<CallerIdentity, Failure> {
         let request::Validated { region, headers, form } = signed.validate(self)?;
         let url = self.url(&region);
-        let _turn = sets.turn_at(&url).await.map_err(|why| Failure::Unavailable(format!("{why:?}")))?;
-        let post = |http: &reqwest::Client| http.post(url.as_str()).headers(headers).body(form);
-        let answer = sets.send("", post).await.map_err(Failure::Unavailable)?;
-        let status = answer.status().as_u16();
-        let xml = body(answer).await.map_err(Failure::Unavailable)?;
-        let identity = reply::parse(status, &String::from_utf8_lossy(&xml))?;
+        check_address(&url).map_err(Failure::Unavailable)?;
+        let _slot = sets.providers.turns.wait(&url, waiter).await.map_err(Failure::Busy)?;
+        let post = |http: &reqwest::Client| http.post(url.as_str()).headers(headers.clone()).body(form.clone());
+        let answer = sets.providers.send((url.as_str(), ""), waiter.finish_by, post).await.map_err(|why| match why {
+            NoAnswer::Failed(cause) => Failure::Unavailable(cause),
+            overload => Failure::Busy(Busy::report(&url, &overload.to_string())),
+        })?;
+        let identity =
+            reply::parse(answer.status.as_u16(), &String::from_utf8_lossy(&answer.body)).map_err(|failure| match failure {
+                Failure::Unavailable(code) if code.starts_with("Throttling") => Failure::Busy(Busy::report(&url, &code)),
+                other => other,
+            })?;
         // Partitions have different operators, so none vouches for another's accounts.
         if identity.principal.partition != Partition::of(&region).name {
             return Err(Failure::Unavailable("the answer names an identity of another partition".to_owned()));

@@ -1,13 +1,13 @@
 //! Directories (LDAP) of other people: a password that somebody shows is tried there.
 
 use super::tries::Tries;
+use super::turns::{Busy, OVERLOAD_PAUSE, Unchecked, Waiter};
 use node_adapters::ldap::{Directory, Person};
 use node_adapters::{Fault, Login};
 use node_domain::Rejection;
 use node_domain::ids::IdentityName;
 use node_domain::limits;
 use serde_json::{Map, Value};
-use std::net::IpAddr;
 use std::time::Duration;
 
 /// Setting of a mount: case counts in names of people and groups.
@@ -26,7 +26,7 @@ pub(crate) struct Directories(Tries);
 
 impl Directories {
     pub(crate) fn new() -> Directories {
-        Directories(Tries::new("this node is checking too many LDAP logins at once"))
+        Directories(Tries::new("too many LDAP logins have failed"))
     }
 
     /// Whom the directory of a mount knows by this name and password.
@@ -37,9 +37,9 @@ impl Directories {
         &self,
         (mount, directory): (&str, Directory),
         (name, password): (&str, &str),
-        from: Option<IpAddr>,
-    ) -> Result<Result<Option<Person>, Fault>, Rejection> {
-        let turn = self.0.take(mount, from, Some((name, password))).await?;
+        waiter: Waiter,
+    ) -> Result<Result<Option<Person>, Fault>, Unchecked> {
+        let turn = self.0.take(mount, waiter, Some((name, password))).await?;
         // The authorities of the machine may be read for it.
         let ready = raft::offload(move || (directory.ways(), directory)).await;
         let (ways, directory) = ready.map_err(|error| Rejection::NodeFault(error.to_string()))?;
@@ -47,8 +47,14 @@ impl Directories {
             Ok(ways) => directory.ask(&ways, name, password).await,
             Err(fault) => Err(fault),
         };
-        if matches!(found, Ok(Some(_))) {
-            self.0.let_in(&turn);
+        match &found {
+            Ok(Some(_)) => self.0.let_in(&turn),
+            Err(fault) if Directory::is_busy(fault) => {
+                tokio::time::sleep(OVERLOAD_PAUSE).await;
+                self.0.refund(&turn);
+                return Err(Busy::report(mount, &fault.to_string()).into());
+            }
+            _ => {}
         }
         Ok(found)
     }
@@ -112,6 +118,7 @@ pub(crate) fn roles_of(start: &str, name: &str, groups: &[String]) -> Vec<Identi
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::authn::turns::waiter_at;
 
     #[test]
     fn every_group_has_a_role_of_its_own() {
@@ -144,7 +151,7 @@ mod tests {
     #[tokio::test]
     async fn a_stranger_has_few_passwords_tried() {
         let directories = Directories::new();
-        let from = Some("192.0.2.1".parse().unwrap());
+        let from = waiter_at(Some("192.0.2.1".parse().unwrap()));
         let tried = async |name: &str| {
             let mut tries = 0;
             while directories.ask(("ldap.", of_nobody()), (name, ""), from).await.is_ok() {
@@ -153,17 +160,19 @@ mod tests {
             tries
         };
         assert_eq!([tried("ana").await, tried("bo").await, tried("eve").await], [25, 25, 0]);
-        assert!(directories.ask(("ldap.", of_nobody()), ("ana", ""), Some("192.0.2.2".parse().unwrap())).await.is_ok());
+        assert!(
+            directories.ask(("ldap.", of_nobody()), ("ana", ""), waiter_at(Some("192.0.2.2".parse().unwrap()))).await.is_ok()
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_directory_that_does_not_answer_holds_up_no_other() {
         let directories = Directories::new();
         let mut all = Vec::new();
-        while let Ok(turn) = directories.0.take("away.", None, None).await {
+        while let Ok(turn) = directories.0.take("away.", waiter_at(None), None).await {
             all.push(turn);
         }
-        assert!(directories.ask(("away.", of_nobody()), ("ana", ""), None).await.is_err());
-        assert!(directories.ask(("ldap.", of_nobody()), ("ana", ""), None).await.is_ok());
+        assert!(directories.ask(("away.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_err());
+        assert!(directories.ask(("ldap.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_ok());
     }
 }

@@ -1,6 +1,8 @@
 //! Identity tokens of CI jobs.
 
 use super::jwt_rules::JwtRules;
+use super::key_sets::NotNow;
+use super::turns::Waiter;
 use super::{Authn, claims, jwt, key_sets};
 use node_domain::areas::pipelines::{IdentityToken, Job, Pipeline};
 use node_domain::identity::{Grants, Issuer, IssuerKeys};
@@ -14,6 +16,8 @@ pub enum Refusal {
     Invalid(String),
     /// It may be valid, but the issuer's keys cannot be fetched.
     KeysUnavailable,
+    /// The same, because the issuer is overloaded.
+    Busy,
 }
 
 impl Authn {
@@ -21,13 +25,16 @@ impl Authn {
     ///
     /// # Errors
     /// When the pipeline does not accept it.
-    pub async fn verify_job(&self, pipeline: &Pipeline, text: &str) -> Result<(IdentityToken, Job), Refusal> {
+    pub async fn verify_job(&self, pipeline: &Pipeline, text: &str, waiter: Waiter) -> Result<(IdentityToken, Job), Refusal> {
         let invalid = |(_, why): jwt::Wrong| Refusal::Invalid(format!("the identity token was not accepted: {why}"));
         let key = jwt::key_id(text).map_err(invalid)?;
         check_addressing(pipeline, text).map_err(Refusal::Invalid)?;
         let keys = match &pipeline.keys {
             IssuerKeys::Inline(json) => Arc::new(key_sets::parse(json.as_bytes()).map_err(Refusal::Invalid)?),
-            IssuerKeys::Url(url) => self.key_sets.fetch((url, ""), key.as_deref()).await.map_err(|_| Refusal::KeysUnavailable)?,
+            IssuerKeys::Url(url) => self.key_sets.fetch((url, ""), key.as_deref(), waiter).await.map_err(|why| match why {
+                NotNow::Busy => Refusal::Busy,
+                NotNow::Unreachable => Refusal::KeysUnavailable,
+            })?,
         };
         let (verified, expires) =
             jwt::signed(&issuer_of(pipeline), &JwtRules::default(), text, &keys, self.clock.now()).map_err(invalid)?;

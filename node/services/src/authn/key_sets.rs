@@ -1,7 +1,8 @@
 //! Key sets of issuers: parsed from the state, or fetched, kept for a while, and fetched again when a key is not in them.
 
-use super::turns::Turns;
-use crate::outgoing::{Outgoing, chain};
+use super::providers::{NoAnswer, Providers, TIMEOUT};
+use super::turns::{Busy, Waiter};
+use crate::outgoing::Outgoing;
 use jsonwebtoken::jwk::JwkSet;
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
@@ -18,42 +19,23 @@ const AGAIN_WITHOUT: Duration = Duration::from_secs(3);
 const AGE_MAX: Duration = Duration::from_secs(600);
 /// The same while the issuer does not answer.
 const AGE_UNANSWERED_MAX: Duration = Duration::from_secs(3600);
-/// How long one fetch may take.
-const FETCH: Duration = Duration::from_secs(5);
-/// Largest set that is fetched, in bytes.
-const BYTES_MAX: usize = 256 << 10;
 /// Addresses that are remembered.
 const ADDRESSES_MAX: usize = 1024;
-/// Maximum number of token reviews that this node waits for at the same time, in one cluster.
-const QUESTIONS_MAX: usize = 8;
-/// How long a login waits until it may ask for its review.
-const TURN: Duration = Duration::from_secs(2);
 
 const _: () = assert!(AGAIN_WITHOUT.as_secs() < AGAIN.as_secs() && AGE_MAX.as_secs() < AGE_UNANSWERED_MAX.as_secs());
 
 /// The sets of issuers that publish them at an address.
 pub struct KeySets {
-    outgoing: Outgoing,
+    pub(super) providers: Providers,
     known: Mutex<HashMap<String, Arc<Place>>>,
-    /// Turns for token reviews, by their address.
-    questions: Turns,
 }
 
 /// The key of a token is not known here, and the issuer cannot be asked for it now: the token may be good.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct NotNow;
-
-/// Why a Kubernetes API server did not review a token.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Unanswered {
-    /// It does not accept the credential of the request.
-    Unauthorized,
-    /// The credential lacks the permission to create token reviews.
-    Forbidden,
-    /// Too many reviews are under way.
+pub(crate) enum NotNow {
+    /// The issuer is slow, or has reported overload.
     Busy,
-    /// It cannot be reached or fails, with the cause.
-    Unreachable(String),
+    Unreachable,
 }
 
 /// What is known of one address.
@@ -70,6 +52,8 @@ struct Kept {
     tried: Option<Instant>,
     /// Whether the last try brought nothing.
     unanswered: bool,
+    /// Whether overload was the cause of that.
+    busy: bool,
     /// Whether the last try lacked the key that it was made for. Otherwise an unknown key may be new, and is fetched at once.
     missed: bool,
 }
@@ -91,7 +75,7 @@ impl Kept {
         let pause = if self.unanswered && going_on.is_none() { AGAIN_WITHOUT } else { AGAIN };
         self.tried.filter(|tried| (self.missed || self.unanswered) && now.duration_since(*tried) < pause)?;
         if self.unanswered {
-            return Some(going_on.ok_or(NotNow));
+            return Some(going_on.ok_or(if self.busy { NotNow::Busy } else { NotNow::Unreachable }));
         }
         // The newest there is does not hold the key.
         self.set_of(None, now, AGE_MAX).map(Ok)
@@ -100,18 +84,28 @@ impl Kept {
 
 impl KeySets {
     pub fn new(outgoing: Outgoing) -> KeySets {
-        KeySets { outgoing, known: Mutex::default(), questions: Turns::new(QUESTIONS_MAX) }
+        KeySets { providers: Providers::new(outgoing), known: Mutex::default() }
     }
 
     /// The set at an address: one that holds the key asked for, or else the newest there is. While the issuer does not answer, the last set
     /// goes on counting for an hour.
     ///
     /// `server` is its URL, and the only CAs to trust as PEM. Without any, the node's own apply.
-    pub(crate) async fn fetch(&self, server: (&str, &str), key: Option<&str>) -> Result<Arc<JwkSet>, NotNow> {
-        self.fetch_at(server, key, Instant::now()).await
+    pub(crate) async fn fetch(&self, server: (&str, &str), key: Option<&str>, waiter: Waiter) -> Result<Arc<JwkSet>, NotNow> {
+        let fetched = self.fetch_at(server, key, Instant::now(), waiter.start_by).await;
+        if matches!(fetched, Err(NotNow::Busy)) {
+            Busy::report(server.0, "its key set could not be fetched");
+        }
+        fetched
     }
 
-    async fn fetch_at(&self, (url, ca_pem): (&str, &str), key: Option<&str>, now: Instant) -> Result<Arc<JwkSet>, NotNow> {
+    async fn fetch_at(
+        &self,
+        (url, ca_pem): (&str, &str),
+        key: Option<&str>,
+        now: Instant,
+        deadline: Instant,
+    ) -> Result<Arc<JwkSet>, NotNow> {
         // What was fetched under one mount's authority is never used for another's.
         let place = self.place(&format!("{url} {}", blake3::hash(ca_pem.as_bytes())));
         if let Some(settled) = place.kept.lock().settled(key, now) {
@@ -124,23 +118,27 @@ impl KeySets {
                 if let Some(set) = place.kept.lock().set_of(key, now, AGE_UNANSWERED_MAX) {
                     return Ok(set);
                 }
-                place.fetching.lock().await
+                tokio::time::timeout_at(deadline, place.fetching.lock()).await.map_err(|_| NotNow::Busy)?
             }
         };
         // Whoever waited finds what it brought.
         if let Some(settled) = place.kept.lock().settled(key, now) {
             return settled;
         }
-        let fetched = self.read(url, ca_pem).await;
+        // The result applies to all logins, so a caller's deadline can only extend the time limit.
+        let (has_fallback, limit) = (place.kept.lock().set_of(key, now, AGE_UNANSWERED_MAX).is_some(), Instant::now() + TIMEOUT);
+        let fetched = self.get(url, ca_pem, if has_fallback { limit } else { limit.max(deadline) }).await;
+        let fetched = fetched.and_then(|json| parse(&json).map_err(NoAnswer::Failed));
         let mut kept = place.kept.lock();
         kept.tried = Some(now);
         kept.unanswered = fetched.is_err();
+        kept.busy = matches!(fetched, Err(NoAnswer::Overloaded(_) | NoAnswer::Late));
         match fetched {
             Ok(set) => kept.set = Some((Arc::new(set), now)),
-            Err(cause) => tracing::warn!(host = host_of(url), cause, "the key set of an issuer could not be fetched"),
+            Err(cause) => tracing::warn!(host = host_of(url), %cause, "the key set of an issuer could not be fetched"),
         }
         kept.missed = kept.set_of(key, now, AGE_MAX).is_none();
-        kept.settled(key, now).unwrap_or(Err(NotNow))
+        kept.settled(key, now).unwrap_or(Err(NotNow::Unreachable))
     }
 
     fn place(&self, url: &str) -> Arc<Place> {
@@ -157,7 +155,8 @@ impl KeySets {
     /// When it does not answer, or is another.
     pub async fn configuration(&self, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
         let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-        let told = serde_json::from_slice(&self.bytes(&url, ca_pem).await?);
+        let json = self.get(&url, ca_pem, Instant::now() + TIMEOUT).await.map_err(|why| why.to_string())?;
+        let told = serde_json::from_slice(&json);
         let told: Map<String, Value> = told.map_err(|_| "its response is not valid JSON".to_owned())?;
         let text = |name: &str| told.get(name).and_then(Value::as_str);
         if text("issuer").map(|named| named.trim_end_matches('/')) != Some(issuer.trim_end_matches('/')) {
@@ -167,34 +166,10 @@ impl KeySets {
         check_named(issuer, &keys).map(|()| (told, keys))
     }
 
-    async fn read(&self, url: &str, ca_pem: &str) -> Result<JwkSet, String> {
-        parse(&self.bytes(url, ca_pem).await?)
-    }
-
-    async fn bytes(&self, url: &str, ca_pem: &str) -> Result<Vec<u8>, String> {
-        check_address(url)?;
-        whole(self.send(ca_pem, |http| http.get(url)).await?).await
-    }
-
-    /// Posts a token review, which is JSON, with `token` as the credential. Unauthenticated clients cause such requests, so their number is limited.
-    pub(super) async fn ask(&self, (url, ca_pem): (&str, &str), token: &str, review: String) -> Result<Vec<u8>, Unanswered> {
-        let _turn = self.turn_at(url).await?;
-        let post =
-            |http: &reqwest::Client| http.post(url).bearer_auth(token).header("content-type", "application/json").body(review);
-        let answer = self.send(ca_pem, post).await.map_err(Unanswered::Unreachable)?;
-        match answer.status() {
-            reqwest::StatusCode::UNAUTHORIZED => Err(Unanswered::Unauthorized),
-            reqwest::StatusCode::FORBIDDEN => Err(Unanswered::Forbidden),
-            reqwest::StatusCode::TOO_MANY_REQUESTS => Err(Unanswered::Busy),
-            _ => whole(answer).await.map_err(Unanswered::Unreachable),
-        }
-    }
-
-    /// Waits until one more login may be verified at `url`.
-    pub(super) async fn turn_at(&self, url: &str) -> Result<tokio::sync::OwnedSemaphorePermit, Unanswered> {
-        check_address(url).map_err(Unanswered::Unreachable)?;
-        let turn = tokio::time::timeout(TURN, self.questions.at(url).acquire_owned()).await;
-        turn.ok().and_then(Result::ok).ok_or(Unanswered::Busy)
+    async fn get(&self, url: &str, ca_pem: &str, deadline: Instant) -> Result<Vec<u8>, NoAnswer> {
+        check_address(url).map_err(NoAnswer::Failed)?;
+        let answer = self.providers.send((url, ca_pem), deadline, |http| http.get(url)).await?;
+        Ok(answer.success()?.to_vec())
     }
 
     /// Notes that an API server could not be reached.
@@ -206,46 +181,6 @@ impl KeySets {
     pub(super) fn was_unreachable(&self, host: &str) -> bool {
         self.place(host).kept.lock().tried.is_some_and(|tried| tried.elapsed() < AGAIN)
     }
-
-    /// If `ca_pem` has certificates, no other CA is trusted: neither the system's nor those of the setting `outgoing.ca`.
-    pub(super) fn send(
-        &self,
-        ca_pem: &str,
-        asking: impl FnOnce(&reqwest::Client) -> reqwest::RequestBuilder + Send,
-    ) -> impl Future<Output = Result<reqwest::Response, String>> + Send {
-        let authorities = reqwest::Certificate::from_pem_bundle(ca_pem.as_bytes()).unwrap_or_default();
-        let outgoing = if authorities.is_empty() { self.outgoing.clone() } else { self.outgoing.without_ca() };
-        let adapt = move |builder: reqwest::ClientBuilder| {
-            if authorities.is_empty() { builder } else { builder.tls_certs_only(authorities) }.timeout(FETCH)
-        };
-        async move {
-            // A new client for each request: the authorities that it trusts may have changed.
-            let http = raft::offload(move || outgoing.client(adapt)).await;
-            let http = http.map_err(|error| error.to_string())??;
-            asking(&http).send().await.map_err(told)
-        }
-    }
-}
-
-fn told(error: reqwest::Error) -> String {
-    chain(&error.without_url())
-}
-
-/// The body of an answer that is no error, unless it is too long.
-pub(super) async fn whole(answer: reqwest::Response) -> Result<Vec<u8>, String> {
-    if answer.status().is_success() { body(answer).await } else { Err(format!("the server answered {}", answer.status())) }
-}
-
-/// The body of any answer, unless it is too long.
-pub(crate) async fn body(mut answer: reqwest::Response) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    while let Some(chunk) = answer.chunk().await.map_err(told)? {
-        bytes.extend_from_slice(&chunk);
-        if bytes.len() > BYTES_MAX {
-            return Err(format!("the response is larger than {BYTES_MAX} bytes"));
-        }
-    }
-    Ok(bytes)
 }
 
 /// A key set from its JSON. What is wrong with it is said by its place: a wrong file may hold what nobody wants in the journal.
@@ -325,17 +260,6 @@ mod tests {
         }
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_cluster_that_reviews_no_tokens_holds_up_no_other() {
-        let (sets, other) = (KeySets::new(Outgoing::default()), issuer(&[401]).await);
-        let away = sets.questions.at("http://127.0.0.1/away");
-        let _all = away.acquire_many(QUESTIONS_MAX as u32).await.unwrap();
-        let asked = async |url: &str| sets.ask((url, ""), "token", "{}".to_owned()).await.err();
-        let busy = Some(Unanswered::Busy);
-        assert_eq!(asked("http://127.0.0.1/away").await, busy);
-        assert_ne!(asked(&other).await, busy);
-    }
-
     /// Answers one request after the other with these statuses, and the set where it is 200; all others with 503.
     async fn issuer(statuses: &'static [u16]) -> String {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -357,23 +281,24 @@ mod tests {
     async fn the_last_set_goes_on_counting_for_an_hour_while_the_issuer_does_not_answer() {
         let (sets, start) = (KeySets::new(Outgoing::default()), Instant::now());
         let url = issuer(&[503, 200, 200]).await;
-        let fetch =
-            async |key, seconds| sets.fetch_at((&url, ""), Some(key), start + Duration::from_secs(seconds)).await.map(drop);
-        assert_eq!(fetch("one", 0).await, Err(NotNow), "there is none yet");
-        assert_eq!(fetch("one", 2).await, Err(NotNow), "asked a moment ago");
+        let fetch = async |key, seconds| {
+            sets.fetch_at((&url, ""), Some(key), start + Duration::from_secs(seconds), start).await.map(drop)
+        };
+        assert_eq!(fetch("one", 0).await, Err(NotNow::Busy), "there is none yet");
+        assert_eq!(fetch("one", 2).await, Err(NotNow::Busy), "asked a moment ago");
         assert_eq!(fetch("one", 4).await, Ok(()), "whoever waits for keys does not wait long");
         assert_eq!(fetch("two", 5).await, Ok(()), "the newest there is: that it lacks the key is the token's fault");
         assert_eq!(fetch("three", 6).await, Ok(()), "not fetched again, which would fail");
         assert_eq!(fetch("one", 700).await, Ok(()));
-        assert_eq!(fetch("two", 701).await, Err(NotNow), "it may have been made since");
+        assert_eq!(fetch("two", 701).await, Err(NotNow::Busy), "it may have been made since");
         assert_eq!(fetch("one", 3600).await, Ok(()));
-        assert_eq!(fetch("one", 3605).await, Err(NotNow));
+        assert_eq!(fetch("one", 3605).await, Err(NotNow::Busy));
     }
 
     #[tokio::test]
     async fn an_unknown_key_is_fetched_at_once_after_a_successful_fetch() {
         let (sets, url, now) = (KeySets::new(Outgoing::default()), issuer(&[200, 200]).await, Instant::now());
-        let first = sets.fetch_at((&url, ""), Some("one"), now).await.unwrap();
-        assert!(!Arc::ptr_eq(&first, &sets.fetch_at((&url, ""), Some("new"), now).await.unwrap()));
+        let first = sets.fetch_at((&url, ""), Some("one"), now, now).await.unwrap();
+        assert!(!Arc::ptr_eq(&first, &sets.fetch_at((&url, ""), Some("new"), now, now).await.unwrap()));
     }
 }

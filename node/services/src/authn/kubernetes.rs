@@ -7,13 +7,16 @@
 //! | neither | a review with the pod's own token |
 
 use super::jwt::{self, Verified, Wrong, wrong};
-use super::key_sets::{self, KeySets, Unanswered};
-use super::token_reviews::{self, check_authenticated, review};
+use super::key_sets::{self, KeySets};
+use super::providers::{NoAnswer, TIMEOUT};
+use super::token_reviews::{self, Unanswered, check_authenticated, review};
+use super::turns::{Busy, Waiter};
 use jsonwebtoken::jwk::JwkSet;
 use node_domain::identity::{ANY_ISSUER, FailedBy, Issuer, IssuerKeys};
 use node_domain::ids::ClockTime;
 use serde_json::{Map, Value};
 use std::sync::Arc;
+use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 /// The setting of a mount that says whether it has a reviewer token.
@@ -48,6 +51,7 @@ pub(crate) enum Failure {
     Invalid(Wrong),
     /// The API server cannot be asked now.
     Unavailable,
+    Busy(Busy),
     /// No token can log in until an administrator does what the text says.
     Misconfigured(&'static str),
 }
@@ -81,7 +85,14 @@ pub(crate) fn check_not_stale(jwt: &str, now: ClockTime) -> Result<(), Wrong> {
 
 impl Cluster {
     /// Checks a token against the role `issuer`.
-    pub(crate) async fn verify(&self, sets: &KeySets, issuer: &Issuer, jwt: &str, now: ClockTime) -> Result<Verified, Failure> {
+    pub(crate) async fn verify(
+        &self,
+        sets: &KeySets,
+        issuer: &Issuer,
+        jwt: &str,
+        now: ClockTime,
+        waiter: Waiter,
+    ) -> Result<Verified, Failure> {
         let (key, claims) = (jwt::key_id(jwt)?, jwt::said(jwt));
         // The API server would also accept tokens that never expire.
         jwt::check_time(jwt, now)?;
@@ -91,7 +102,7 @@ impl Cluster {
         let keys = match &issuer.keys {
             IssuerKeys::Inline(json) => Some(Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (FailedBy::Keys, why))?)),
             IssuerKeys::Url(_) if self.reviewer.is_some() => None,
-            IssuerKeys::Url(url) => sets.fetch((url, &self.ca_pem), key.as_deref()).await.ok(),
+            IssuerKeys::Url(url) => sets.fetch((url, &self.ca_pem), key.as_deref(), waiter).await.ok(),
         };
         let signed = keys.map(|keys| self.signed(issuer, jwt, &keys, now)).transpose()?;
         let is_for_api = audiences(&claims).any(|audience| is_of_api(audience, &claims));
@@ -105,13 +116,21 @@ impl Cluster {
             Some(signed) if is_optional && (!is_for_api || sets.was_unreachable(&self.host)) => return unreviewed(signed),
             signed => signed,
         };
+        let _slot = sets.providers.turns.wait(&self.host, waiter).await.map_err(Failure::Busy)?;
+        let (signed, deadline) = match signed {
+            // A login ahead in the queue has found that out.
+            Some(signed) if is_optional && sets.was_unreachable(&self.host) => return unreviewed(signed),
+            // A caller must not be able to skip the review by stating a short deadline.
+            Some(signed) if is_optional => (Some(signed), Instant::now() + TIMEOUT),
+            signed => (signed, waiter.finish_by),
+        };
         let credential = self.reviewer.as_ref().map_or(jwt, |reviewer| reviewer.as_str());
-        match (review(sets, (&self.host, &self.ca_pem), credential, (jwt, self.audience.as_deref())).await, signed) {
+        match (review(sets, (&self.host, &self.ca_pem), credential, (jwt, self.audience.as_deref()), deadline).await, signed) {
             (Ok(status), Some(signed)) => Ok(check_authenticated(&status).map(|()| signed)?),
             (Ok(status), None) => Ok(token_reviews::verified(issuer, self.audience.as_deref(), &status, now)?),
             (Err(Unanswered::Forbidden), Some(signed)) if is_optional => unreviewed(signed),
-            (Err(Unanswered::Unreachable(cause)), Some(signed)) if is_optional => {
-                tracing::warn!(issuer = %issuer.name, cause, "the Kubernetes API is unreachable, so tokens of deleted pods are not detected");
+            (Err(Unanswered::Unavailable(cause)), Some(signed)) if is_optional && !is_throttled(&cause) => {
+                tracing::warn!(issuer = %issuer.name, %cause, "the Kubernetes API is unreachable, so tokens of deleted pods are not detected");
                 sets.note_unreachable(&self.host);
                 unreviewed(signed)
             }
@@ -135,15 +154,20 @@ impl Cluster {
             (Unanswered::Unauthorized, false) => {
                 return (FailedBy::Signature, "the Kubernetes API rejects it as a credential".to_owned()).into();
             }
-            (Unanswered::Busy, _) => return Failure::Unavailable,
-            (Unanswered::Unreachable(cause), _) => {
+            (Unanswered::Unavailable(NoAnswer::Failed(cause)), _) => {
                 tracing::warn!(issuer = %issuer.name, cause, "the Kubernetes API cannot be asked for a token review");
                 return Failure::Unavailable;
             }
+            (Unanswered::Unavailable(cause), _) => return Failure::Busy(Busy::report(&self.host, &cause.to_string())),
         };
         tracing::warn!(issuer = %issuer.name, "{advice}");
         Failure::Misconfigured(advice)
     }
+}
+
+/// A flood of logins can cause this, so it is no reason to skip a review.
+fn is_throttled(cause: &NoAnswer) -> bool {
+    matches!(cause, NoAnswer::Overloaded(status) if status.as_u16() == 429)
 }
 
 fn audiences(claims: &Map<String, Value>) -> impl Iterator<Item = &str> {

@@ -14,10 +14,11 @@ pub mod key_sets;
 pub mod kubernetes;
 pub mod own_credentials;
 pub(crate) mod passwords;
+pub(crate) mod providers;
 pub(crate) mod token_reviews;
 mod tries;
 pub mod trust;
-mod turns;
+pub mod turns;
 pub mod user_claim;
 
 use crate::outgoing::Outgoing;

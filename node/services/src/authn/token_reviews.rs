@@ -1,10 +1,12 @@
 //! Token reviews: a Kubernetes API server is asked whether a token is valid. Only a review notices that the token's pod was deleted.
 
 use super::jwt::{Verified, Wrong, check_bound, wrong};
-use super::key_sets::{KeySets, Unanswered};
+use super::key_sets::{KeySets, check_address};
+use super::providers::NoAnswer;
 use node_domain::identity::{FailedBy, Issuer};
 use node_domain::ids::ClockTime;
 use serde_json::{Map, Value, json};
+use tokio::time::Instant;
 
 /// Where a cluster publishes its keys, and where it reviews tokens.
 const KEYS: &str = "/openid/v1/jwks";
@@ -13,6 +15,21 @@ const REVIEWS: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
 const ACCOUNT: &str = "system:serviceaccount:";
 /// How long a review is valid, in milliseconds. The login follows at once.
 const COUNTS_MS: u64 = 60_000;
+
+/// Why an API server did not review a token.
+pub(super) enum Unanswered {
+    /// It does not accept the credential of the request.
+    Unauthorized,
+    /// The credential lacks the permission to create token reviews.
+    Forbidden,
+    Unavailable(NoAnswer),
+}
+
+impl From<NoAnswer> for Unanswered {
+    fn from(why: NoAnswer) -> Unanswered {
+        Unanswered::Unavailable(why)
+    }
+}
 
 /// The API server, if `keys` is where a Kubernetes cluster publishes its keys.
 pub(crate) fn host_of(keys: &str) -> Option<&str> {
@@ -25,15 +42,26 @@ pub(super) async fn review(
     (host, ca_pem): (&str, &str),
     credential: &str,
     (jwt, audience): (&str, Option<&str>),
+    deadline: Instant,
 ) -> Result<Value, Unanswered> {
     let mut spec = json!({ "token": jwt });
     if let Some(audience) = audience {
         spec["audiences"] = json!([audience]);
     }
     let asked = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec });
-    let answer = keys.ask((&format!("{}{REVIEWS}", host.trim_end_matches('/')), ca_pem), credential, asked.to_string()).await?;
-    let status = serde_json::from_slice::<Map<String, Value>>(&answer).ok().and_then(|mut answer| answer.remove("status"));
-    status.ok_or_else(|| Unanswered::Unreachable("the answer is not a TokenReview".to_owned()))
+    let url = format!("{}{REVIEWS}", host.trim_end_matches('/'));
+    check_address(&url).map_err(NoAnswer::Failed)?;
+    let post = |http: &reqwest::Client| {
+        http.post(url.as_str()).bearer_auth(credential).header("content-type", "application/json").body(asked.to_string())
+    };
+    let answer = keys.providers.send((url.as_str(), ca_pem), deadline, post).await?;
+    let body = match answer.status.as_u16() {
+        401 => return Err(Unanswered::Unauthorized),
+        403 => return Err(Unanswered::Forbidden),
+        _ => answer.success()?,
+    };
+    let status = serde_json::from_slice::<Map<String, Value>>(body).ok().and_then(|mut review| review.remove("status"));
+    status.ok_or_else(|| NoAnswer::Failed("the answer is not a TokenReview".to_owned()).into())
 }
 
 /// Refuses a token that the review did not authenticate.

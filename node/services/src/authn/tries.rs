@@ -1,7 +1,7 @@
 //! What strangers have this node ask another server: whether a password or a code is right. Each answer costs that server work, and tells whoever
 //! tries something. So there are few.
 
-use super::turns::Turns;
+use super::turns::{Slot, Turns, Unchecked, Waiter};
 use node_core::network::{Network, network};
 use node_core::strangers::shares::{Buckets, Measure, Plan, Shares, UsedUp};
 use node_domain::Rejection;
@@ -9,7 +9,6 @@ use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::time::Duration;
-use tokio::sync::{AcquireError, OwnedSemaphorePermit};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
@@ -30,13 +29,14 @@ const PEOPLE_MAX: usize = 16_384;
 const UNASKED_MAX: u8 = 3;
 /// Maximum number of questions to one server that this node waits for at the same time.
 const QUESTIONS_MAX: usize = 16;
-/// How long a login waits until it may ask.
-const TURN: Duration = Duration::from_secs(2);
+
+// Logins in progress hold a try each, and must not use them up.
+const _: () = assert!(QUESTIONS_MAX < EACH_NAME.most as usize);
 
 /// How often other servers may be asked.
 pub(super) struct Tries {
     /// Why somebody has to wait.
-    busy: &'static str,
+    refusal: &'static str,
     left: Mutex<Left>,
     turns: Turns,
 }
@@ -127,28 +127,38 @@ pub(super) struct Turn {
     shown: Option<Shown>,
     /// Whether it took a try of the network.
     is_of_network: bool,
-    _place: Result<OwnedSemaphorePermit, AcquireError>,
+    _slot: Slot,
 }
 
 impl Tries {
-    pub(super) fn new(busy: &'static str) -> Tries {
+    pub(super) fn new(refusal: &'static str) -> Tries {
         let [strangers, known] = [(); 2].map(|()| Shares::new(TRIES, Instant::now()));
         let names = Buckets::new(EACH_NAME, PEOPLE_MAX);
         let left = Left { strangers, known, networks: HashSet::new(), names, people: HashMap::new() };
-        Tries { busy, left: Mutex::new(left), turns: Turns::new(QUESTIONS_MAX) }
+        Tries { refusal, left: Mutex::new(left), turns: Turns::new(QUESTIONS_MAX) }
     }
 
-    /// Takes a try for whoever comes from there, and waits for a turn at this server. `shown` are his name and password, where he has them.
+    /// Waits for a turn at this server, and only then takes a try. `shown` are the name and password, if there are any.
     ///
     /// # Errors
     /// When too many are asked about.
-    pub(super) async fn take(&self, server: &str, from: Option<IpAddr>, shown: Option<(&str, &str)>) -> Result<Turn, Rejection> {
-        let from = from.map(network);
+    pub(super) async fn take(&self, server: &str, waiter: Waiter, shown: Option<(&str, &str)>) -> Result<Turn, Unchecked> {
+        let (from, slot) = (waiter.network, self.turns.wait(server, waiter).await?);
         let shown = shown.map(|shown| hashed(server, from, shown));
         let taken = self.left.lock().take(from, shown.as_ref(), Instant::now());
         let is_of_network = taken.map_err(|used_up| self.wait(used_up.wait()))?;
-        let turn = tokio::time::timeout(TURN, self.turns.at(server).acquire_owned()).await;
-        turn.map(|place| Turn { from, shown, is_of_network, _place: place }).map_err(|_| self.wait(TURN))
+        Ok(Turn { from, shown, is_of_network, _slot: slot })
+    }
+
+    /// Returns a try that the server was too busy to check.
+    pub(super) fn refund(&self, turn: &Turn) {
+        let (now, mut left) = (Instant::now(), self.left.lock());
+        if let Some((person, _)) = &turn.shown {
+            left.names.give_back(person, 1.0, now);
+        }
+        if turn.is_of_network {
+            left.of(turn.from).give_back(turn.from, 1.0, now);
+        }
     }
 
     /// Gives back what has let somebody in, and remembers him.
@@ -169,7 +179,7 @@ impl Tries {
 
     fn wait(&self, wait: Duration) -> Rejection {
         let retry_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
-        Rejection::Throttled { what: self.busy.into(), retry_ms }
+        Rejection::Throttled { what: self.refusal.into(), retry_ms }
     }
 }
 
@@ -183,25 +193,37 @@ fn hashed(server: &str, from: Network, (name, password): (&str, &str)) -> Shown 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::authn::turns::waiter_at;
     use std::net::Ipv4Addr;
+
+    #[tokio::test(start_paused = true)]
+    async fn neither_waiting_nor_a_busy_server_uses_up_tries() {
+        let tries = Tries::new("too many");
+        let log_in = async |is_busy: bool| {
+            let turn = tries.take("ldap.", waiter_at(None), Some(("web", "right"))).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(300)).await;
+            if is_busy { tries.refund(&turn) } else { tries.let_in(&turn) }
+        };
+        futures::future::join_all((0..500).map(|number| log_in(number < 250))).await;
+    }
 
     #[tokio::test(start_paused = true)]
     async fn strangers_of_many_networks_keep_nobody_out_where_somebody_was_let_in() {
         let tries = Tries::new("too many");
         let [office, elsewhere] = [1, 2].map(|last| Some(IpAddr::from([192, 0, 2, last])));
-        assert!(tries.take("ldap.", office, None).await.is_ok());
+        assert!(tries.take("ldap.", waiter_at(office), None).await.is_ok());
         tries.give_back(office);
         for number in 0..1000 {
-            drop(tries.take("ldap.", Some(Ipv4Addr::from_bits(number).into()), None).await);
+            drop(tries.take("ldap.", waiter_at(Some(Ipv4Addr::from_bits(number).into())), None).await);
         }
-        assert!(tries.take("ldap.", elsewhere, None).await.is_err());
-        assert!(tries.take("ldap.", office, None).await.is_ok());
+        assert!(tries.take("ldap.", waiter_at(elsewhere), None).await.is_err());
+        assert!(tries.take("ldap.", waiter_at(office), None).await.is_ok());
     }
 
     #[tokio::test(start_paused = true)]
     async fn whoever_has_logged_in_by_ldap_does_so_again_while_strangers_at_his_address_try_passwords() {
         let (tries, balancer) = (Tries::new("too many"), Some(IpAddr::from([192, 0, 2, 1])));
-        let take = async |name: &str, password: &str| tries.take("ldap.", balancer, Some((name, password))).await;
+        let take = async |name: &str, password: &str| tries.take("ldap.", waiter_at(balancer), Some((name, password))).await;
         tries.let_in(&take("ana", "right").await.unwrap());
         for number in 0..100 {
             drop(take(&format!("made up {number}"), "wrong").await);
@@ -220,7 +242,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn nobody_tries_many_passwords_of_somebody_without_his_directory() {
         let (tries, balancer) = (Tries::new("too many"), Some(IpAddr::from([192, 0, 2, 1])));
-        let take = async |name: &str, password: &str| tries.take("ldap.", balancer, Some((name, password))).await;
+        let take = async |name: &str, password: &str| tries.take("ldap.", waiter_at(balancer), Some((name, password))).await;
         tries.let_in(&take("ana", "right").await.unwrap());
         for number in 0..100 {
             drop(take(&format!("made up {number}"), "wrong").await);
@@ -237,11 +259,11 @@ mod tests {
     async fn a_program_with_an_old_password_leaves_tries_for_others_at_its_address() {
         let (tries, office) = (Tries::new("too many"), Some(IpAddr::from([192, 0, 2, 1])));
         for _ in 0..1000 {
-            drop(tries.take("ldap.", office, Some(("ci", "old"))).await);
+            drop(tries.take("ldap.", waiter_at(office), Some(("ci", "old"))).await);
             tokio::time::advance(Duration::from_secs(1)).await;
         }
         for name in ["ana", "bo", "eve"] {
-            assert!(tries.take("ldap.", office, Some((name, "right"))).await.is_ok(), "{name}");
+            assert!(tries.take("ldap.", waiter_at(office), Some((name, "right"))).await.is_ok(), "{name}");
         }
     }
 }

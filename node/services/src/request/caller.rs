@@ -1,5 +1,6 @@
 //! Who asks, and until when.
 
+use crate::authn::turns::Waiter;
 use crate::request::grpc::Messages;
 use crate::request::throttle::Throttled;
 use crate::request::warnings::Warnings;
@@ -98,6 +99,11 @@ impl Caller {
     /// Where it comes from.
     pub fn network(&self) -> Network {
         self.ask.address.map(network)
+    }
+
+    /// The caller as one who waits for an identity provider or a password check.
+    pub fn waiter(&self) -> Waiter {
+        Waiter::new(self.ask.address, self.deadline.saturating_duration_since(Instant::now()))
     }
 
     /// Whether anything is done for this call before it is decided.

@@ -19,6 +19,7 @@ use node_domain::mount_names::is_hashed;
 use node_domain::operation::Operation;
 use node_domain::state::AuthMount;
 use node_services::api::{identity, leavers};
+use node_services::authn::turns::{LOGIN_DEADLINE, Waiter};
 use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;
@@ -175,8 +176,8 @@ async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &
 /// Setting a password revokes the user's tokens, and Terraform sends the same one with every change. So the same one is set again only
 /// to end a lockout.
 async fn is_new_password(vault: &Vault, call: &Call, user: &User, password: &str) -> Result<bool, Refusal> {
-    let (_, address) = call.introduction();
-    let is_same = vault.door.authn.passwords.fits(password, user.password.as_ref(), address).await.map_err(Refused::from)?;
+    let waiter = Waiter::new(call.introduction().1, LOGIN_DEADLINE);
+    let is_same = vault.door.authn.passwords.fits(password, user.password.as_ref(), waiter).await.map_err(Refused::from)?;
     Ok(!is_same || user.failures.is_locked_at(call.now))
 }
 

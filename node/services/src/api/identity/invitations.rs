@@ -159,8 +159,7 @@ impl InvitationsService {
                 codes::fitting_steps(sealing, name, &sealed, &message.code, self.0.authn.clock.now()).map_err(|_| invalid())?;
             Some(Enrolment { sealed, recovery: recovery.iter().map(|code| codes::recovery_hash(sealing, code)).collect(), steps })
         };
-        let password =
-            self.0.authn.passwords.hash(name.as_str(), &message.password, sealing.entropy(), caller.ask.address).await?;
+        let password = self.0.authn.passwords.hash(name.as_str(), &message.password, sealing.entropy(), caller.waiter()).await?;
         Ok(Acceptance { password, totp })
     }
 }

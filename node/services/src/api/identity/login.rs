@@ -18,9 +18,10 @@ use crate::api::convert;
 use crate::authn::jwt_rules::JwtRules;
 use crate::authn::key_sets::{self, NotNow};
 use crate::authn::kubernetes::{Failure, check_not_stale};
+use crate::authn::turns::{LOGIN_DEADLINE, Unchecked, Waiter};
 use crate::authn::{certificate, codes, jwt};
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
-use checked::Checked;
+use checked::{Checked, is_reworded};
 use node_core::engine::sealing::new_token;
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -29,6 +30,7 @@ use node_domain::ids::{Accessor, ClockTime, IdentityName, TokenHash};
 use node_domain::operation::Operation;
 use proto::v1;
 use std::sync::Arc;
+use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 /// How often a login is checked again because its user or issuer was changed meanwhile, or is news to this node.
@@ -48,7 +50,7 @@ struct Drawn {
 enum Flaw {
     Wrong(jwt::Wrong),
     /// It may be good: only the keys of its issuer are missing.
-    LacksKeys,
+    LacksKeys(NotNow),
 }
 
 impl From<jwt::Wrong> for Flaw {
@@ -58,12 +60,22 @@ impl From<jwt::Wrong> for Flaw {
 }
 
 impl From<NotNow> for Flaw {
-    fn from(NotNow: NotNow) -> Flaw {
-        Flaw::LacksKeys
+    fn from(why: NotNow) -> Flaw {
+        Flaw::LacksKeys(why)
     }
 }
 
 impl LoginService {
+    /// Receives a login that may have to wait. HTTP clients state no deadline, and many do not retry, so they get a long one.
+    fn receive_queued<T: Asked>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
+        let has_deadline = call.headers.contains_key("grpc-timeout");
+        let (mut caller, message) = self.0.receive_login(call, operation);
+        if !has_deadline {
+            caller.deadline = Instant::now() + LOGIN_DEADLINE;
+        }
+        (caller, message)
+    }
+
     fn draw(&self) -> Drawn {
         let text = new_token(self.0.sealing.entropy());
         let hash = self.0.sealing.token_hash(&text);
@@ -100,9 +112,10 @@ impl LoginService {
         let view = self.0.view();
         let user = view.state.identity().user(name);
         let known = user.and_then(|user| user.password.as_ref());
-        let password_fits = self.0.authn.passwords.fits(&message.password, known, caller.ask.address).await?;
-        let sealed = user.and_then(|user| user.totp.as_ref()).map(|totp| &totp.sealed);
+        // A one-time code must not expire in the queue.
         let now = self.0.authn.clock.now();
+        let password_fits = self.0.authn.passwords.fits(&message.password, known, caller.waiter()).await?;
+        let sealed = user.and_then(|user| user.totp.as_ref()).map(|totp| &totp.sealed);
         let factor = codes::second_factor(&self.0.sealing, name, sealed, &message.code, now).map_err(|error| {
             drop(Refused::fault("decrypt a second factor", &error));
             Rejection::NodeFault("a second factor could not be decrypted".into())
@@ -117,31 +130,26 @@ impl LoginService {
         name: &IdentityName,
         caller: &Caller,
         token: TokenHash,
-    ) -> Result<Checked, Rejection> {
+    ) -> Result<Checked, Unchecked> {
         caller.admitted()?;
         let view = self.0.view();
         let Some(issuer) = view.state.identity().issuer(name) else {
             // The leader may know it: then it says so, and this node looks again.
             let (subject, id, expires) = (String::new(), String::new(), ClockTime(u64::MAX));
-            return Ok(Checked::plain(LoginCommand::Jwt(JwtLogin {
-                issuer: name.clone(),
-                version: 0,
-                subject,
-                id,
-                expires,
-                token,
-            })));
+            let login = JwtLogin { issuer: name.clone(), version: 0, subject, id, expires, token };
+            return Ok(Checked::plain(LoginCommand::Jwt(login)));
         };
-        let (issuer_name, version) = (name.clone(), issuer.version);
+        let (issuer_name, version, waiter) = (name.clone(), issuer.version, caller.waiter());
         let refused = |cause, why: &str, instead| {
             Checked::refused(&view.state, LoginCommand::JwtRefused { issuer: name.clone(), version, cause }, why, instead)
         };
         let verified = match self.0.as_written(&view, issuer).await {
             Ok(issuer) => match self.0.kubernetes_cluster(&view, &issuer).await? {
                 Some(cluster) if !issuer.is_of_browser() => {
-                    match cluster.verify(&self.0.authn.key_sets, &issuer, &message.jwt, self.0.authn.clock.now()).await {
+                    match cluster.verify(&self.0.authn.key_sets, &issuer, &message.jwt, self.0.authn.clock.now(), waiter).await {
                         Ok(verified) => Ok(verified),
                         Err(Failure::Invalid(wrong)) => Err(Flaw::Wrong(wrong)),
+                        Err(Failure::Busy(busy)) => return Err(busy.into()),
                         Err(Failure::Unavailable) => {
                             let why = "the Kubernetes API cannot review the token now; try again. The node's log has the cause";
                             return Ok(refused(FailedBy::Keys, why, Some(Refused::unavailable(why))));
@@ -153,7 +161,7 @@ impl LoginService {
                         }
                     }
                 }
-                _ => self.verify(&issuer, &message.jwt).await,
+                _ => self.verify(&issuer, &message.jwt, waiter).await,
             },
             Err(why) => Err(Flaw::Wrong((FailedBy::Claims, why))),
         };
@@ -172,11 +180,14 @@ impl LoginService {
                 tracing::info!(issuer = %name, why, "a JWT login was rejected");
                 refused(cause, &why, None)
             }
-            Err(Flaw::LacksKeys) => refused(FailedBy::Keys, NO_KEYS, Some(Refused::unavailable(format!("{NO_KEYS}: try again")))),
+            Err(Flaw::LacksKeys(NotNow::Busy)) => return Err(Unchecked::Busy),
+            Err(Flaw::LacksKeys(NotNow::Unreachable)) => {
+                refused(FailedBy::Keys, NO_KEYS, Some(Refused::unavailable(format!("{NO_KEYS}: try again"))))
+            }
         })
     }
 
-    async fn verify(&self, issuer: &Issuer, text: &str) -> Result<jwt::Verified, Flaw> {
+    async fn verify(&self, issuer: &Issuer, text: &str, waiter: Waiter) -> Result<jwt::Verified, Flaw> {
         if issuer.is_aws_iam() {
             return Err(Flaw::Wrong((FailedBy::Keys, "its callers must log in at its aws auth mount".to_owned())));
         }
@@ -191,7 +202,7 @@ impl LoginService {
         let keys = match &issuer.keys {
             IssuerKeys::Inline(json) => Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (FailedBy::Keys, why))?),
             IssuerKeys::Url(url) if url == OWN_KEYS => Arc::new(self.0.authn.own_keys(&self.0.view().state)),
-            IssuerKeys::Url(url) => self.0.authn.key_sets.fetch((url, &rules.ca_pem), key.as_deref()).await?,
+            IssuerKeys::Url(url) => self.0.authn.key_sets.fetch((url, &rules.ca_pem), key.as_deref(), waiter).await?,
         };
         check_not_stale(text, self.0.authn.clock.now())?;
         let (claims, expires) = jwt::signed(issuer, &rules, text, &keys, self.0.authn.clock.now())?;
@@ -210,7 +221,7 @@ served! {
 
 impl LoginService {
     async fn password(&self, call: Call<v1::LoginPasswordRequest>) -> Reply<v1::LoginResponse> {
-        let (caller, mut message) = self.0.receive_login(call, Operation::LoginPassword);
+        let (caller, mut message) = self.receive_queued(call, Operation::LoginPassword);
         let drawn = self.draw();
         let mut tries = TRIES;
         let outcome = loop {
@@ -218,6 +229,11 @@ impl LoginService {
             let command = match IdentityName::parse(&message.user) {
                 Ok(name) => self.check_password(&message, &name, &caller, drawn.hash).await,
                 Err(_) => Err(Rejection::NotLoggedIn("invalid user name".into())),
+            };
+            let command = match command {
+                // The node is overloaded, and has not checked the password.
+                Err(busy @ Rejection::Throttled { .. }) if caller.admitted().is_ok() => break Err(busy),
+                command => command,
             };
             match self.log_in(&caller, &message, command, &drawn).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
@@ -273,7 +289,7 @@ impl LoginService {
     }
 
     async fn jwt(&self, call: Call<v1::LoginJwtRequest>) -> Reply<v1::LoginResponse> {
-        let (caller, message) = self.0.receive_login(call, Operation::LoginJwt);
+        let (caller, message) = self.receive_queued(call, Operation::LoginJwt);
         let drawn = self.draw();
         let mut tries = TRIES;
         loop {
@@ -284,12 +300,14 @@ impl LoginService {
             };
             let (command, pending, instead) = match looked {
                 Ok(Checked { command, pending, instead }) => (Ok(command), pending, instead),
-                Err(rejection) => (Err(rejection), None, None),
+                Err(unchecked) => (Err(unchecked.into_rejection()?), None, None),
             };
             match self.log_in(&caller, &message, command, &drawn).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 // For the journal it is a refusal as any other; who logs in may come again.
-                Err(rejection @ Rejection::NotLoggedIn(_)) => return Err(instead.unwrap_or_else(|| rejection.into())),
+                Err(rejection) if is_reworded(&rejection, instead.as_ref()) => {
+                    return Err(instead.unwrap_or_else(|| rejection.into()));
+                }
                 outcome => {
                     let login = outcome?;
                     self.0.apply_pending(&login, pending).await?;

@@ -70,13 +70,13 @@ impl UsersService {
         if !is_own {
             self.0.check_may(caller, Capability::Identities, (None, name.as_str())).await?;
         }
-        let (passwords, from) = (&self.0.authn.passwords, caller.ask.address);
-        let password = passwords.hash(name.as_str(), &message.password, self.0.sealing.entropy(), from).await?;
+        let (passwords, waiter) = (&self.0.authn.passwords, caller.waiter());
+        let password = passwords.hash(name.as_str(), &message.password, self.0.sealing.entropy(), waiter).await?;
         let view = self.0.view();
         let user = view.state.identity().user(&name);
         let mut proven = None;
         if !message.current.is_empty() {
-            let fits = passwords.fits(&message.current, user.and_then(|user| user.password.as_ref()), from).await?;
+            let fits = passwords.fits(&message.current, user.and_then(|user| user.password.as_ref()), waiter).await?;
             proven = user.map(|user| user.credential).filter(|_| fits);
         }
         Ok(IdentityCommand::SetPassword(PasswordChange { name, password, proven }))
@@ -184,8 +184,9 @@ impl UsersService {
             let name = IdentityName::parse(&message.name)?;
             // Hashing is expensive, so the permission is checked first.
             self.0.check_may(&caller, Capability::Identities, (None, name.as_str())).await?;
-            let (grants, from) = (grants(message.grants.as_ref())?, caller.ask.address);
-            let password = self.0.authn.passwords.hash(name.as_str(), &message.password, self.0.sealing.entropy(), from).await?;
+            let (grants, waiter) = (grants(message.grants.as_ref())?, caller.waiter());
+            let password =
+                self.0.authn.passwords.hash(name.as_str(), &message.password, self.0.sealing.entropy(), waiter).await?;
             let wish = UserWish { name, password, grants, requires_totp: message.requires_totp };
             Ok(identity(IdentityCommand::CreateUser(wish)))
         };

@@ -2,11 +2,13 @@
 
 use super::{Hash, METHOD, METHODS, PLACES, verifier, written_form};
 use crate::authn::jwt::claim;
-use crate::authn::key_sets::{KeySets, body, check_address, whole};
-use crate::authn::tries::Tries;
-use node_domain::Rejection;
+use crate::authn::key_sets::{KeySets, check_address};
+use crate::authn::providers::{NoAnswer, TIMEOUT};
+use crate::authn::tries::{Tries, Turn};
+use crate::authn::turns::{Busy, Unchecked, Waiter};
 use serde_json::{Map, Value};
 use std::net::IpAddr;
+use tokio::time::Instant;
 use url::form_urlencoded;
 use zeroize::Zeroizing;
 
@@ -46,6 +48,8 @@ pub(crate) struct Traded {
     pub(crate) jwt: Zeroizing<String>,
     /// By which the issuer tells more of him.
     access: Zeroizing<String>,
+    /// Held until the login has returned its try, or concurrent valid logins would use all tries up.
+    _turn: Option<Box<Turn>>,
 }
 
 /// A provider's answer to an authorization code.
@@ -62,7 +66,7 @@ pub(crate) struct Browsers(Tries);
 
 impl Browsers {
     pub(crate) fn new() -> Browsers {
-        Browsers(Tries::new("this node is exchanging too many authorization codes at once"))
+        Browsers(Tries::new("too many OIDC logins have failed"))
     }
 
     /// What the issuer gives for a code.
@@ -74,10 +78,18 @@ impl Browsers {
         sets: &KeySets,
         client: &Client,
         code: &Code,
-        from: Option<IpAddr>,
-    ) -> Result<Result<Exchange, String>, Rejection> {
-        let _turn = self.0.take(client.place(PLACES[1]), from, None).await?;
-        Ok(traded(sets, client, code).await)
+        waiter: Waiter,
+    ) -> Result<Result<Exchange, String>, Unchecked> {
+        let turn = self.0.take(client.place(PLACES[1]), waiter, None).await?;
+        match traded(sets, client, code, waiter.finish_by).await {
+            Ok(Exchange::Tokens(tokens)) => Ok(Ok(Exchange::Tokens(Traded { _turn: Some(Box::new(turn)), ..tokens }))),
+            Ok(refusal) => Ok(Ok(refusal)),
+            Err(NoAnswer::Failed(cause)) => Ok(Err(cause)),
+            Err(overload) => {
+                self.0.refund(&turn);
+                Err(Busy::report(client.place(PLACES[1]), &overload.to_string()).into())
+            }
+        }
     }
 
     /// Somebody from there has come in by a code, so it does not count. An issuer may know people whom no role lets in.
@@ -86,9 +98,9 @@ impl Browsers {
     }
 }
 
-async fn traded(sets: &KeySets, client: &Client, code: &Code) -> Result<Exchange, String> {
+async fn traded(sets: &KeySets, client: &Client, code: &Code, deadline: Instant) -> Result<Exchange, NoAnswer> {
     let (place, is_posted) = (client.place(PLACES[1]), client.place(METHOD) == METHODS[1]);
-    check_address(place)?;
+    check_address(place).map_err(NoAnswer::Failed)?;
     let mut form = vec![
         ("grant_type", "authorization_code"),
         ("code", code.text.as_str()),
@@ -101,16 +113,16 @@ async fn traded(sets: &KeySets, client: &Client, code: &Code) -> Result<Exchange
     let form = written_form(&form);
     // In this header, too, both are written as in a form (RFC 6749).
     let written = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-    let answer = sets.send(&client.ca_pem, |http| {
+    let answer = sets.providers.send((place, client.ca_pem.as_str()), deadline, |http| {
         let asked =
             http.post(place).header("content-type", "application/x-www-form-urlencoded").header("accept", "application/json");
-        let asked = asked.body(form);
+        let asked = asked.body(form.clone());
         if is_posted { asked } else { asked.basic_auth(written(&client.id), Some(written(&client.secret))) }
     });
     let answer = answer.await?;
-    let is_refused = answer.status().is_client_error();
-    let bytes = Zeroizing::new(if is_refused { body(answer).await? } else { whole(answer).await? });
-    let told: Map<String, Value> = serde_json::from_slice(&bytes).unwrap_or_default();
+    let is_refused = answer.status.is_client_error();
+    let bytes = if is_refused { answer.body.as_slice() } else { answer.success()? };
+    let told: Map<String, Value> = serde_json::from_slice(bytes).unwrap_or_default();
     let text = |name: &str| told.get(name).and_then(Value::as_str).unwrap_or_default();
     if is_refused {
         let why: String = text("error").chars().filter(char::is_ascii_graphic).take(64).collect();
@@ -126,7 +138,7 @@ async fn traded(sets: &KeySets, client: &Client, code: &Code) -> Result<Exchange
     if jwt.is_empty() {
         return Ok(Exchange::Refused("the identity provider returned no id_token".to_owned()));
     }
-    Ok(Exchange::Tokens(Traded { jwt, access: Zeroizing::new(text("access_token").to_owned()) }))
+    Ok(Exchange::Tokens(Traded { jwt, access: Zeroizing::new(text("access_token").to_owned()), _turn: None }))
 }
 
 /// Adds to the claims what the issuer tells of somebody besides, if some of these are missing. What it has signed stays as it is.
@@ -156,20 +168,22 @@ pub(crate) async fn complete(
             return true;
         }
         Ok(_) => tracing::warn!("the identity provider's userinfo is about a different subject than the ID token"),
-        Err(cause) => tracing::warn!(cause, "the identity provider's userinfo could not be fetched"),
+        Err(cause) => tracing::warn!(%cause, "the identity provider's userinfo could not be fetched"),
     }
     false
 }
 
-async fn told_besides(sets: &KeySets, (place, ca_pem): (&str, &str), access: &str) -> Result<Map<String, Value>, String> {
-    check_address(place)?;
-    let answer = sets.send(ca_pem, |http| http.get(place).bearer_auth(access)).await?;
-    serde_json::from_slice(&whole(answer).await?).map_err(|_| "its response is not valid JSON".to_owned())
+async fn told_besides(sets: &KeySets, (place, ca_pem): (&str, &str), access: &str) -> Result<Map<String, Value>, NoAnswer> {
+    check_address(place).map_err(NoAnswer::Failed)?;
+    let answer =
+        sets.providers.send((place, ca_pem), Instant::now() + TIMEOUT, |http| http.get(place).bearer_auth(access)).await?;
+    serde_json::from_slice(answer.success()?).map_err(|_| NoAnswer::Failed("its response is not valid JSON".to_owned()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::authn::turns::waiter_at;
     use crate::outgoing::Outgoing;
     use base64::Engine as _;
     use serde_json::json;
@@ -204,6 +218,7 @@ mod tests {
     async fn a_code_is_traded_for_a_token_and_what_that_lacks_is_asked_for() {
         let given = json!({ "id_token": "x.y.z", "access_token": "more" });
         let answers = vec![
+            (429, json!({})),
             (400, json!({ "error": "invalid_grant" })),
             (401, json!({ "error": "invalid_client" })),
             (200, given),
@@ -218,10 +233,11 @@ mod tests {
         let text = |text: &str| Zeroizing::new(text.to_owned());
         let code = Code { text: text("c&d"), verifier: text("v"), redirect: "http://localhost/".into() };
         let (sets, browsers) = (KeySets::new(Outgoing::default()), Browsers::new());
-        let trade = async || browsers.trade(&sets, &client, &code, None).await.unwrap().unwrap();
+        assert!(matches!(browsers.trade(&sets, &client, &code, waiter_at(None)).await, Err(Unchecked::Busy)));
+        let trade = async || browsers.trade(&sets, &client, &code, waiter_at(None)).await.unwrap().unwrap();
         assert!(matches!(trade().await, Exchange::Refused(why) if why.contains("authorization code")), "it was traded before");
         assert!(matches!(trade().await, Exchange::ClientRejected(why) if why.contains("invalid_client")));
-        let Exchange::Tokens(traded) = trade().await else { panic!("the third answer has tokens") };
+        let Exchange::Tokens(traded) = trade().await else { panic!("the fourth answer has tokens") };
         assert_eq!(*traded.jwt, "x.y.z");
 
         let mut claims = json!({ "sub": "ana", "name": "Ana" }).as_object().unwrap().clone();

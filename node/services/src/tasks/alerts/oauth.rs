@@ -1,6 +1,6 @@
 //! Access tokens for mail servers that take no passwords, by the client credentials grant (RFC 6749, 4.4).
 
-use crate::authn::key_sets::body;
+use crate::authn::providers::body;
 use crate::outgoing::chain;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

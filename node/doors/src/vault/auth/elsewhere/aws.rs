@@ -59,6 +59,7 @@ async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer,
         let why = status.message().to_owned();
         not_logged_in(status, &why)
     })?;
+    call.asker().mark_logged_in();
     let metadata = [
         ("auth_type", "iam".to_owned()),
         ("account_id", identity.principal.account.clone()),

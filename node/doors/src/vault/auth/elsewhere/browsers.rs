@@ -149,6 +149,7 @@ async fn end(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Re
         let words = format!("{NOT_BY_CODE} Cause: {}.", status.message());
         not_logged_in(status, &words)
     })?;
+    call.asker().mark_logged_in();
     logins::let_in(vault, call, entered.login, &entered.claims, &begun.role).await
 }
 

@@ -338,6 +338,7 @@ impl Desk<'_> {
         };
         let known = LoginService(vault.door.clone()).directory(vault.asked_by(call, "", shown)).await;
         let known = known.map_err(|refused| not_logged_in(refused.into(), NOT_BOUND))?;
+        call.asker().mark_logged_in();
         let token = known.login.details.unwrap_or_default();
         if let Some(stated) = known.pending {
             let known_as = stated.alias_name.as_ref().unwrap_or(&token.principal);

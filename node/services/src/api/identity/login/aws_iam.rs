@@ -1,9 +1,10 @@
 //! Logins at an `aws` mount. Its roles are issuers, so the decision and the record are those of a JWT login.
 
-use super::checked::Checked;
+use super::checked::{Checked, is_reworded};
 use super::{LoginService, TRIES};
 use crate::authn::aws_iam::{CallerIdentity, Failure, SignedRequest, Sts};
 use crate::authn::jwt::check_bound;
+use crate::authn::turns::{Busy, Unchecked};
 use crate::request::{Asked, Call, Caller, Reply};
 use node_core::status::Refused;
 use node_domain::identity::{FailedBy, JwtLogin, LoginCommand};
@@ -36,19 +37,19 @@ type IssuerOf<'a> = &'a (dyn Fn(&str) -> String + Sync);
 impl LoginService {
     /// Logs in the IAM role or user that signed the request.
     pub async fn aws_iam(&self, call: Call<AwsIamLogin>, issuer_of: IssuerOf<'_>) -> Reply<(v1::LoginResponse, CallerIdentity)> {
-        let (caller, login) = self.0.receive_login(call, Operation::LoginJwt);
+        let (caller, login) = self.receive_queued(call, Operation::LoginJwt);
         let drawn = self.draw();
         let mut tries = TRIES;
         loop {
             tries -= 1;
             let (command, instead, identity) = match self.check_aws_iam(&login, issuer_of, &caller, drawn.hash).await {
                 Ok((Checked { command, instead, .. }, identity)) => (Ok(command), instead, identity),
-                Err(rejection) => (Err(rejection), None, None),
+                Err(unchecked) => (Err(unchecked.into_rejection()?), None, None),
             };
             // STS may have used up the call's deadline, so the record has its own.
             match self.log_in(&caller.again(), &login, command, &drawn).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(Rejection::NotLoggedIn(_)) => {
+                Err(rejection) if is_reworded(&rejection, instead.as_ref()) => {
                     let general = "the role does not exist, or does not allow this IAM principal; the audit log has the cause";
                     return Err(instead.unwrap_or_else(|| Refused::unauthenticated(general)));
                 }
@@ -63,17 +64,17 @@ impl LoginService {
         issuer_of: IssuerOf<'_>,
         caller: &Caller,
         token: TokenHash,
-    ) -> Result<(Checked, Option<CallerIdentity>), Rejection> {
+    ) -> Result<(Checked, Option<CallerIdentity>), Unchecked> {
         caller.admitted()?;
         let view = self.0.view();
         let named = IdentityName::parse(&issuer_of(login.role.as_deref().unwrap_or(UNNAMED_ROLE)))?;
         let Some(sts) = self.0.opened_words(&view, &login.settings).await?.as_ref().and_then(Sts::of) else {
             let why = "the mount is not configured: an administrator must set iam_server_id_header_value in config/client";
-            return Ok((unidentified(&view.state, named, Failure::Invalid(why)), None));
+            return Ok((unidentified(&view.state, named, Failure::Invalid(why))?, None));
         };
-        let identity = match sts.identify(&self.0.authn.key_sets, &login.request).await {
+        let identity = match sts.identify(&self.0.authn.key_sets, &login.request, caller.waiter()).await {
             Ok(identity) => identity,
-            Err(failure) => return Ok((unidentified(&view.state, named, failure), None)),
+            Err(failure) => return Ok((unidentified(&view.state, named, failure)?, None)),
         };
         let name = if login.role.is_some() { named } else { IdentityName::parse(&issuer_of(&identity.principal.name))? };
         let subject = identity.principal.to_string();
@@ -96,17 +97,18 @@ impl LoginService {
 }
 
 /// These causes say nothing about roles, so the caller is told.
-fn unidentified(state: &State, issuer: IdentityName, failure: Failure) -> Checked {
+fn unidentified(state: &State, issuer: IdentityName, failure: Failure) -> Result<Checked, Busy> {
     let why = match failure {
+        Failure::Busy(busy) => return Err(busy),
         Failure::Invalid(why) => why.to_owned(),
         Failure::Rejected(code) => format!("AWS STS rejected the signed request: {code}"),
         Failure::Unavailable(cause) => {
             tracing::warn!(%issuer, cause, "AWS STS cannot verify a login");
             let why = "AWS STS cannot verify the login now; try again. The node's log has the cause";
-            return refused(state, issuer, FailedBy::Keys, why, Some(Refused::unavailable(why)));
+            return Ok(refused(state, issuer, FailedBy::Keys, why, Some(Refused::unavailable(why))));
         }
     };
-    refused(state, issuer, FailedBy::Signature, &why, Some(Refused::unauthenticated(why.clone())))
+    Ok(refused(state, issuer, FailedBy::Signature, &why, Some(Refused::unauthenticated(why.clone()))))
 }
 
 fn refused(state: &State, issuer: IdentityName, cause: FailedBy, why: &str, instead: Option<Refused>) -> Checked {

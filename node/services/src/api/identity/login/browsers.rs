@@ -1,7 +1,8 @@
 //! Logging in in a browser: somebody brings a code, for which his issuer says who he is.
 
-use super::{Checked, Flaw, LoginService, NO_KEYS, TRIES, groups, statement};
+use super::{Checked, Flaw, LoginService, NO_KEYS, TRIES, groups, is_reworded, statement};
 use crate::authn::browsers::{self, Client, Code, Exchange, FOUND, Traded};
+use crate::authn::turns::{Unchecked, Waiter};
 use crate::authn::{jwt, own_credentials};
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
 use node_core::status::Refused;
@@ -52,16 +53,20 @@ enum Brought {
 impl LoginService {
     /// Lets in whoever brings a code for which his issuer says who he is.
     pub async fn browser(&self, call: Call<ShownCode>) -> Reply<Entered> {
-        let (caller, shown) = self.0.receive_login(call, Operation::LoginJwt);
+        let (caller, shown) = self.receive_queued(call, Operation::LoginJwt);
         let drawn = self.draw();
         // A code counts once.
-        let brought = self.0.trade(&shown, &caller).await;
+        let brought = match self.0.trade(&shown, &caller).await {
+            Ok(brought) => Ok(brought),
+            Err(unchecked) => Err(unchecked.into_rejection()?),
+        };
         let mut tries = TRIES;
         loop {
             tries -= 1;
             let (command, pending, instead, claims) = match &brought {
                 Ok(brought) => {
-                    let (Checked { command, pending, instead }, claims) = self.judged(&shown, brought, drawn.hash).await;
+                    let (Checked { command, pending, instead }, claims) =
+                        self.judged(&shown, brought, drawn.hash, caller.waiter()).await;
                     (Ok(command), pending, instead, claims)
                 }
                 Err(rejection) => (Err(rejection.clone()), None, None, Map::new()),
@@ -70,7 +75,9 @@ impl LoginService {
             match self.log_in(&caller.again(), &shown, command, &drawn).await? {
                 // The role has changed meanwhile.
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(Rejection::NotLoggedIn(_)) => return Err(instead.unwrap_or_else(|| Refused::unauthenticated(NOT_ADMITTED))),
+                Err(rejection) if is_reworded(&rejection, instead.as_ref()) => {
+                    return Err(instead.unwrap_or_else(|| Refused::unauthenticated(NOT_ADMITTED)));
+                }
                 outcome => {
                     let login = outcome?;
                     self.0.authn.browsers.let_in(caller.ask.address);
@@ -82,7 +89,13 @@ impl LoginService {
     }
 
     /// What is to be decided, and the verified claims. The user is told why a login fails: only the provider's own users get this far.
-    async fn judged(&self, shown: &ShownCode, brought: &Brought, token: TokenHash) -> (Checked, Map<String, Value>) {
+    async fn judged(
+        &self,
+        shown: &ShownCode,
+        brought: &Brought,
+        token: TokenHash,
+        waiter: Waiter,
+    ) -> (Checked, Map<String, Value>) {
         let view = self.0.view();
         let issuer = view.state.identity().issuer(&shown.role).filter(|issuer| issuer.is_of_browser());
         let (name, version) = (&shown.role, issuer.map_or(0, |issuer| issuer.version));
@@ -98,7 +111,7 @@ impl LoginService {
             (None, _) => wrong(FailedBy::Unknown, "this role does not allow browser logins"),
             (_, Brought::Refusal(why)) => wrong(FailedBy::Secret, why),
             (_, Brought::NoAnswer(why)) => return unreachable(why.as_str()),
-            (Some(issuer), Brought::Token(client, traded)) => self.known(issuer, shown, (client, traded)).await,
+            (Some(issuer), Brought::Token(client, traded)) => self.known(issuer, shown, (client, traded), waiter).await,
         };
         match known {
             Ok((jwt::Verified { subject, id, expires }, stated, claims)) => {
@@ -109,7 +122,7 @@ impl LoginService {
                 tracing::info!(issuer = %name, why, "an OIDC browser login was rejected");
                 refused(cause, &why, Refused::unauthenticated(why.clone()))
             }
-            Err(Flaw::LacksKeys) => unreachable(NO_KEYS),
+            Err(Flaw::LacksKeys(_)) => unreachable(NO_KEYS),
         }
     }
 
@@ -119,13 +132,14 @@ impl LoginService {
         issuer: &Issuer,
         shown: &ShownCode,
         (client, traded): (&Client, &Traded),
+        waiter: Waiter,
     ) -> Result<(jwt::Verified, Statement, Map<String, Value>), Flaw> {
         let (authn, key) = (&self.0.authn, jwt::key_id(&traded.jwt)?);
         let IssuerKeys::Url(keys) = &issuer.keys else {
             return Err(Flaw::Wrong((FailedBy::Keys, "no JWKS URL is configured".to_owned())));
         };
         let rules = self.0.jwt_rules(issuer).await?;
-        let keys = authn.key_sets.fetch((keys, &rules.ca_pem), key.as_deref()).await?;
+        let keys = authn.key_sets.fetch((keys, &rules.ca_pem), key.as_deref(), waiter).await?;
         let (mut claims, expires) = jwt::signed(issuer, &rules, &traded.jwt, &keys, authn.clock.now())?;
         browsers::check(&claims, &shown.nonce, &client.id, shown.since)?;
         let view = self.0.view();
@@ -160,7 +174,7 @@ impl LoginService {
 }
 
 impl ServiceContext {
-    async fn trade(&self, shown: &ShownCode, caller: &Caller) -> Result<Brought, Rejection> {
+    async fn trade(&self, shown: &ShownCode, caller: &Caller) -> Result<Brought, Unchecked> {
         caller.admitted()?;
         let view = self.view();
         let mut said = self.opened_words(&view, &shown.settings).await?.unwrap_or_default();
@@ -172,7 +186,7 @@ impl ServiceContext {
         };
         let ca_pem = crate::authn::jwt_rules::ca_pem(&said).to_owned();
         let client = Client { places, ca_pem, id, secret: Zeroizing::new(secret.unwrap_or_default()) };
-        let traded = self.authn.browsers.trade(&self.authn.key_sets, &client, &shown.code, caller.ask.address).await?;
+        let traded = self.authn.browsers.trade(&self.authn.key_sets, &client, &shown.code, caller.waiter()).await?;
         Ok(match traded {
             Ok(Exchange::Tokens(traded)) => Brought::Token(client, traded),
             Ok(Exchange::Refused(why)) => Brought::Refusal(why),

@@ -1,9 +1,9 @@
 //! The result of checking a login with an identity provider, in the form that all members can read.
 
-use node_core::status::Refused;
-use node_domain::State;
+use node_core::status::{Code, Refused};
 use node_domain::identity::{LoginCommand, ProviderLogin, ProviderReport, Statement};
 use node_domain::operation::PEOPLE_LEVEL;
+use node_domain::{Rejection, State};
 
 /// A JWT, OIDC or LDAP login that this node has checked.
 pub(super) struct Checked {
@@ -31,6 +31,15 @@ impl Checked {
 
     pub(super) fn plain(command: LoginCommand) -> Checked {
         Checked { command, pending: None, instead: None }
+    }
+}
+
+/// Whether the caller is told `instead` in place of `rejection`. An outage stays retryable when refusals are no longer recorded.
+pub(super) fn is_reworded(rejection: &Rejection, instead: Option<&Refused>) -> bool {
+    match rejection {
+        Rejection::NotLoggedIn(_) => true,
+        Rejection::Throttled { .. } => instead.is_some_and(|refused| refused.code() == Code::Unavailable),
+        _ => false,
     }
 }
 

@@ -1,9 +1,10 @@
 //! Logging in with a password that a directory (LDAP) knows.
 
-use super::{Checked, Drawn, LoginService, TRIES, statement};
+use super::{Checked, Drawn, LoginService, TRIES, is_reworded, statement};
 use crate::authn::directories::{CASE, EVERYBODY, OWN_GROUPS, compared, directory, role_name, roles_of};
 use crate::authn::own_credentials;
 use crate::authn::trust;
+use crate::authn::turns::Unchecked;
 use crate::authn::user_claim::is_of_journal;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
 use node_adapters::ldap::{Directory, Person};
@@ -73,20 +74,22 @@ struct Said {
 impl LoginService {
     /// Lets in whoever shows a password that the directory knows as his.
     pub async fn directory(&self, call: Call<ShownToDirectory>) -> Reply<Known> {
-        let (caller, shown) = self.0.receive_login(call, Operation::LoginLdap);
+        let (caller, shown) = self.receive_queued(call, Operation::LoginLdap);
         let drawn = self.draw();
         let mut tries = TRIES;
         loop {
             tries -= 1;
             let (command, pending, instead, said) = match self.0.look_up(&shown, &caller, &drawn).await {
                 Ok((Checked { command, pending, instead }, said)) => (Ok(command), pending, instead, said),
-                Err(rejection) => (Err(rejection), None, None, Said::default()),
+                Err(unchecked) => (Err(unchecked.into_rejection()?), None, None, Said::default()),
             };
             // A directory may answer later than a call's deadline, such as when the first of its servers is away. So the record has its own.
             match self.log_in(&caller.again(), &shown, command, &drawn).await? {
                 // Its settings have changed meanwhile.
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(rejection @ Rejection::NotLoggedIn(_)) => return Err(instead.unwrap_or_else(|| rejection.into())),
+                Err(rejection) if is_reworded(&rejection, instead.as_ref()) => {
+                    return Err(instead.unwrap_or_else(|| rejection.into()));
+                }
                 outcome => return Ok(Known { login: outcome?, name: said.name, has_groups: said.has_groups, pending }),
             }
         }
@@ -94,7 +97,7 @@ impl LoginService {
 }
 
 impl ServiceContext {
-    async fn look_up(&self, shown: &ShownToDirectory, caller: &Caller, drawn: &Drawn) -> Result<(Checked, Said), Rejection> {
+    async fn look_up(&self, shown: &ShownToDirectory, caller: &Caller, drawn: &Drawn) -> Result<(Checked, Said), Unchecked> {
         caller.admitted()?;
         let (view, issuer) = (self.view(), IdentityName::parse(&format!("{}{EVERYBODY}", shown.start))?);
         let known = view.state.identity().issuer(&issuer);
@@ -121,7 +124,7 @@ impl ServiceContext {
         let secret = self.opened_setting(&view, &shown.secret).await?.and_then(|(_, mut fields)| fields.remove("password"));
         let is_called_so = settings.get("username_as_alias").and_then(Value::as_bool).unwrap_or(false);
         let (asked, name) = ((shown.start.as_str(), directory(&settings, secret)), compared(&shown.name, has_case));
-        let found = self.authn.directories.ask(asked, (&name, &shown.password), caller.ask.address).await?;
+        let found = self.authn.directories.ask(asked, (&name, &shown.password), caller.waiter()).await?;
         Ok(match found {
             Ok(Some(person)) => {
                 let name = compared(&person.name, has_case);

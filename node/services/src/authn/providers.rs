@@ -1,0 +1,189 @@
+//! HTTP requests to Kubernetes, STS and identity providers, over connections that are reused.
+//!
+//! A connection pool belongs to one origin and one set of CAs, so a changed address or CA applies to the next request.
+
+use super::turns::{OVERLOAD_PAUSE, Turns};
+use crate::outgoing::{Outgoing, chain};
+use parking_lot::Mutex;
+use reqwest::{Certificate, Client, RequestBuilder, Response, StatusCode};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+use zeroize::Zeroizing;
+
+/// The time limit for connecting, and for a request that a login can do without.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
+/// Logins that one Kubernetes API or STS endpoint verifies at the same time.
+const REQUESTS_MAX: usize = 64;
+/// How long a pool is used. Changes to DNS and to the system's CAs apply after this time, or after a failed request.
+const POOL_AGE_MAX: Duration = Duration::from_secs(60);
+/// Shorter than the idle timeouts of load balancers.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+const POOLS_MAX: usize = 128;
+/// The largest response, in bytes.
+const BYTES_MAX: usize = 256 << 10;
+
+pub(super) struct Providers {
+    outgoing: Outgoing,
+    pools: Mutex<HashMap<PoolKey, Arc<Pool>>>,
+    /// For the logins that each need a request.
+    pub(super) turns: Turns,
+}
+
+/// The origin, and hashes of the mount's CAs and of the file of `outgoing.ca`.
+type PoolKey = (String, blake3::Hash, Option<blake3::Hash>);
+
+struct Pool {
+    created: Instant,
+    client: OnceCell<Client>,
+}
+
+/// A complete response.
+pub(super) struct Answer {
+    pub(super) status: StatusCode,
+    pub(super) body: Zeroizing<Vec<u8>>,
+}
+
+/// Why there is no usable response.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NoAnswer {
+    /// With the status 429 or 503.
+    #[error("the server answered {0}")]
+    Overloaded(StatusCode),
+    #[error("the request timed out")]
+    Late,
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Answer {
+    /// The body, unless the status is an error.
+    pub(super) fn success(&self) -> Result<&[u8], NoAnswer> {
+        if self.status.is_success() {
+            Ok(self.body.as_slice())
+        } else {
+            Err(NoAnswer::Failed(format!("the server answered {}", self.status)))
+        }
+    }
+}
+
+impl Providers {
+    pub(super) fn new(outgoing: Outgoing) -> Providers {
+        Providers { outgoing, pools: Mutex::default(), turns: Turns::new(REQUESTS_MAX) }
+    }
+
+    /// Sends the request that `build` creates for `url`. It is repeated once if its connection may have been stale.
+    ///
+    /// If `ca_pem` has certificates, no other CA is trusted: neither the system's nor those of the setting `outgoing.ca`.
+    pub(super) fn send(
+        &self,
+        (url, ca_pem): (&str, &str),
+        deadline: Instant,
+        build: impl Fn(&Client) -> RequestBuilder + Send + Sync,
+    ) -> impl Future<Output = Result<Answer, NoAnswer>> + Send {
+        async move {
+            let (began, mut is_first) = (Instant::now(), true);
+            let answer = loop {
+                let (pool, client, is_reused) = self.client(url, ca_pem).await.map_err(NoAnswer::Failed)?;
+                let failure = match tokio::time::timeout_at(deadline, Box::pin(exchange(build(&client)))).await {
+                    Ok(Ok(answer)) => break answer,
+                    Ok(Err(cause)) => NoAnswer::Failed(cause),
+                    // A short deadline says nothing about the connections.
+                    Err(_) if began.elapsed() < TIMEOUT => return Err(NoAnswer::Late),
+                    Err(_) => NoAnswer::Late,
+                };
+                self.pools.lock().retain(|_, other| !Arc::ptr_eq(other, &pool));
+                if !is_first || !is_reused || began.elapsed() >= TIMEOUT {
+                    return Err(failure);
+                }
+                is_first = false;
+            };
+            if matches!(answer.status.as_u16(), 429 | 503) {
+                tokio::time::sleep_until(deadline.min(Instant::now() + OVERLOAD_PAUSE)).await;
+                return Err(NoAnswer::Overloaded(answer.status));
+            }
+            Ok(answer)
+        }
+    }
+
+    /// The pool for a server, its client, and whether that was used before.
+    async fn client(&self, url: &str, ca_pem: &str) -> Result<(Arc<Pool>, Client, bool), String> {
+        let origin = reqwest::Url::parse(url).map_err(|error| error.to_string())?.origin().ascii_serialization();
+        let authorities = Certificate::from_pem_bundle(ca_pem.as_bytes()).unwrap_or_default();
+        let outgoing = if authorities.is_empty() { self.outgoing.clone() } else { self.outgoing.without_ca() };
+        let node_cas = outgoing.ca_digest().await?;
+        let pool = self.pool((origin, blake3::hash(ca_pem.as_bytes()), node_cas));
+        let is_reused = pool.client.initialized();
+        let client = pool.client.get_or_try_init(move || new_client(outgoing, authorities)).await?.clone();
+        Ok((pool, client, is_reused))
+    }
+
+    fn pool(&self, key: PoolKey) -> Arc<Pool> {
+        let mut pools = self.pools.lock();
+        pools.retain(|_, pool| pool.created.elapsed() < POOL_AGE_MAX);
+        if let Some(pool) = pools.get(&key) {
+            return pool.clone();
+        }
+        let pool = Arc::new(Pool { created: Instant::now(), client: OnceCell::new() });
+        // Beyond the limit, it serves one request.
+        if pools.len() < POOLS_MAX {
+            pools.insert(key, pool.clone());
+        }
+        pool
+    }
+}
+
+async fn new_client(outgoing: Outgoing, authorities: Vec<Certificate>) -> Result<Client, String> {
+    let adapt = move |builder: reqwest::ClientBuilder| {
+        let builder = builder.connect_timeout(TIMEOUT).pool_idle_timeout(IDLE_MAX).pool_max_idle_per_host(REQUESTS_MAX);
+        if authorities.is_empty() { builder } else { builder.tls_certs_only(authorities) }
+    };
+    raft::offload(move || outgoing.client(adapt)).await.map_err(|error| error.to_string())?
+}
+
+/// The body of an error is read too, or its connection could not be reused.
+async fn exchange(request: RequestBuilder) -> Result<Answer, String> {
+    let response = request.send().await.map_err(describe)?;
+    let status = response.status();
+    let received = body(response).await;
+    // A refusal remains one if its body is cut off.
+    let bytes = if status.is_success() { received? } else { received.unwrap_or_default() };
+    Ok(Answer { status, body: Zeroizing::new(bytes) })
+}
+
+/// The body of any response, unless it is too long.
+pub(crate) async fn body(mut response: Response) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    while let Some(chunk) = response.chunk().await.map_err(describe)? {
+        bytes.extend_from_slice(&chunk);
+        if bytes.len() > BYTES_MAX {
+            return Err(format!("the response is larger than {BYTES_MAX} bytes"));
+        }
+    }
+    Ok(bytes)
+}
+
+fn describe(error: reqwest::Error) -> String {
+    chain(&error.without_url())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_core::config::OutgoingConfig;
+
+    #[tokio::test]
+    async fn a_client_is_reused_until_the_nodes_ca_file_changes() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let config = OutgoingConfig { ca: Some(file.path().to_owned()), proxy: None, no_proxy: None };
+        let providers = Providers::new(Outgoing::new(&config));
+        for _ in 0..2 {
+            std::fs::write(file.path(), rcgen::generate_simple_self_signed(["ca".to_owned()]).unwrap().cert.pem()).unwrap();
+            for is_reused in [false, true] {
+                assert_eq!(providers.client("https://127.0.0.1/keys", "").await.unwrap().2, is_reused);
+            }
+        }
+    }
+}
