@@ -51,7 +51,7 @@ pub use crate::{
     cloud_login::{CloudLogin, CloudLoginError},
     config::{ClientConfig, ConfigError, Identity, Token},
     error::ClientError,
-    retry::{Attempt, with_retries},
+    retry::{Attempt, names_overload, with_retries},
     services::*,
     streams::{Answers, ReadStream},
     timelines::KnownTimelines,

@@ -18,6 +18,13 @@ const OUTCOME: (&str, &str) = ("holdfast-outcome", "unknown");
 /// A node says with this that it takes no calls, and another one does.
 const ELSEWHERE: &str = "holdfast-elsewhere";
 const RETRY_AFTER: &str = "retry-after-ms";
+/// Limits on failed logins have the same status as most of these. Only older releases send the last one.
+const OVERLOAD: [&str; 4] = [
+    "too busy to verify the login",
+    "too many passwords at once",
+    "too many unauthenticated requests are in progress",
+    "password checks from your address",
+];
 const RETRY: Backoff = Backoff::from_millis(20, 500).with_jitter(|| Uuid::new_v4().as_bytes()[0]);
 
 /// The outcome of one attempt of [`with_retries`].
@@ -49,8 +56,15 @@ pub(crate) fn may_help(status: &Status) -> bool {
         Code::Unavailable | Code::Unknown => !says(status, LATER),
         // A connection that breaks in the middle of a call surfaces as either, with the cause below it.
         Code::Internal | Code::Cancelled => status.source().is_some() || is_truncated(status),
+        Code::ResourceExhausted if names_overload(status.message()) => true,
         _ => says(status, AGAIN),
     }
+}
+
+/// Whether an error says that a node or an identity provider was too busy for a login. Unlike a failed login, that is safe to repeat.
+#[must_use]
+pub fn names_overload(message: &str) -> bool {
+    OVERLOAD.iter().any(|words| message.contains(words))
 }
 
 /// The wait before attempt `attempt`, if the call exceeded a request rate limit. The backoff spreads out concurrent calls.
@@ -101,7 +115,7 @@ pub(crate) fn leaves_outcome_unknown(status: &Status) -> bool {
     match status.code() {
         Code::DeadlineExceeded | Code::Unknown => true,
         // A node that answers so says itself whether the call may have happened; a broken connection cannot.
-        Code::Unavailable if node_answered => said,
+        Code::Unavailable | Code::ResourceExhausted if node_answered => said,
         _ => said || (may_help(status) && !was_never_sent(status)),
     }
 }
@@ -125,4 +139,16 @@ fn says(status: &Status, (name, word): (&str, &str)) -> bool {
 /// The wait before attempt `attempt` (the first retry is 1): between half and all of 20 ms, 40 ms … 500 ms.
 pub(crate) fn wait(attempt: u32) -> Duration {
     RETRY.delay(attempt.saturating_sub(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overload_is_retried_and_a_limit_on_failed_logins_is_not() {
+        let busy = Status::resource_exhausted("this node is checking too many passwords at once: try again in 1000 ms");
+        assert!(may_help(&busy) && !leaves_outcome_unknown(&busy));
+        assert!(!may_help(&Status::resource_exhausted("no valid token or login was given, and too many such requests")));
+    }
 }

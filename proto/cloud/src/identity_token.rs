@@ -81,9 +81,15 @@ impl From<StoreError> for IdentityError {
 /// # Errors
 /// When the cloud cannot be asked, or refuses.
 pub async fn identity_token(cloud: Cloud, audience: Option<&str>) -> Result<Zeroizing<String>, IdentityError> {
+    Ok(request_identity_token(cloud, audience).await?)
+}
+
+/// As [`identity_token()`], with an error that says when to retry.
+#[doc(hidden)]
+pub async fn request_identity_token(cloud: Cloud, audience: Option<&str>) -> Result<Zeroizing<String>, StoreError> {
     let audience = audience.filter(|audience| !audience.is_empty());
     let audience = audience.or((cloud != Cloud::Azure).then_some(AUDIENCE_DEFAULT)).ok_or_else(|| {
-        IdentityError::Misconfigured("Azure needs an audience: the client id of the app registration for Holdfast".to_owned())
+        StoreError::misconfigured("Azure needs an audience: the client id of the app registration for Holdfast")
     })?;
     let now_ms = Arc::new(|| jiff::Timestamp::now().as_millisecond().unsigned_abs());
     let (http, node) = StoreContext::new(http_client::builder(), now_ms).into_parts_trusting(None)?;

@@ -48,6 +48,8 @@ PLATFORMS = {
 class Workload:
     """A program without a token. Its issuer has the name of its environment."""
 
+    cli_timeout = "60s"
+
     def __init__(self, cluster, name, cloud):
         self.cluster, self.name, self.cloud = cluster, name, cloud
         self.audience = APPLICATION if cloud == "azure" else None
@@ -65,7 +67,7 @@ class Workload:
     def run(self, *arguments):
         variables = {name: value for name, value in os.environ.items() if name != "HOLDFAST_CONFIG"}
         variables.update(
-            HOLDFAST_ADDR=self.cluster.addresses[0], HOLDFAST_CA_FILE=str(self.cluster.ca_file), HOLDFAST_TIMEOUT="60s"
+            HOLDFAST_ADDR=self.cluster.addresses[0], HOLDFAST_CA_FILE=str(self.cluster.ca_file), HOLDFAST_TIMEOUT=self.cli_timeout
         )
         return subprocess.run(
             [BIN / "holdfast", *arguments], env=variables, capture_output=True, text=True, input="", timeout=120
@@ -165,6 +167,7 @@ def test_only_the_bound_identity_logs_in(workload, clouds, platform, same, other
 )
 def test_a_refusal_by_the_cloud_is_told_from_its_outage(workload, clouds, platform, refusal, advice):
     app = workload(platform)
+    app.cli_timeout = "1s"
     outage = aws_login.sts_error("ServiceUnavailable", "", 503).response
     for answer, error, code, text in (
         (refusal, holdfast.AccessDeniedError, 5, advice),
@@ -192,6 +195,13 @@ def test_a_metadata_service_is_not_asked_through_a_proxy(workload, clouds, monke
     assert app.read() == "value" and app.log_in().returncode == 0
     # A request to a proxy has a whole URL there.
     assert all(request.path.startswith("/") for request in clouds.requests)
+
+
+@pytest.mark.parametrize(("platform", "status"), [("ec2", 503), ("azure-vm", 429)])
+def test_the_cli_retries_an_overloaded_cloud(workload, clouds, monkeypatch, platform, status):
+    app, answers, handle = workload(platform), [Response(status)], clouds.handle
+    monkeypatch.setattr(clouds, "handle", lambda *request: answers.pop() if answers else handle(*request))
+    assert (done := app.log_in()).returncode == 0 and not answers, done.stderr
 
 
 def test_a_preset_needs_exact_ids(configured, cli, clouds):

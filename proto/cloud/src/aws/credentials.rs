@@ -220,9 +220,13 @@ impl Provider {
 }
 
 pub async fn instance_region(config: &Config) -> Option<String> {
-    let read = instance_metadata(config).await.ok()?;
-    let response = http::send(read("placement/region"), Effect::Reads).await.ok()?;
-    response.is_success().then(|| response.text().to_owned())
+    request_instance_region(config).await.ok().flatten()
+}
+
+pub(super) async fn request_instance_region(config: &Config) -> Result<Option<String>, StoreError> {
+    let read = instance_metadata(config).await?;
+    let response = http::send(read("placement/region"), Effect::Reads).await?;
+    Ok(response.is_success().then(|| response.text().to_owned()))
 }
 
 /// Opens an IMDSv2 session. The result builds the request for a path below `meta-data`.

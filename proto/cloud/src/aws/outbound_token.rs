@@ -3,7 +3,7 @@
 use zeroize::Zeroizing;
 
 use super::config::{Config, Purpose};
-use super::credentials::{Provider, STS_VERSION, instance_region};
+use super::credentials::{Provider, STS_VERSION, request_instance_region};
 use super::error_code::{code, throttled};
 use crate::context::Node;
 use crate::http::{self, Effect, Http, Response};
@@ -20,7 +20,11 @@ pub(crate) async fn fetch(http: &Http, node: Node, audience: &str) -> Result<Zer
         return Err(StoreError::misconfigured(format!("AWS_PROFILE names the profile {name}, which does not exist")));
     }
     let region = match config.region() {
-        None => instance_region(&config).await,
+        None => match request_instance_region(&config).await {
+            // The metadata service is busy. If it is absent, the region has to be configured.
+            Err(error) if error.kind == ErrorKind::Throttled || error.message.contains("(HTTP 503") => return Err(error),
+            found => found.ok().flatten(),
+        },
         region => region,
     };
     let region = region.filter(|region| is_identifier(region));

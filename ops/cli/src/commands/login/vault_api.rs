@@ -1,11 +1,14 @@
 //! Requests without a token to the cluster's Vault API, which serves the OIDC and LDAP logins.
 
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicU32, Ordering},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use proto_client::{Attempt, Client, describe_failure, with_retries};
+use proto_client::{Attempt, Client, describe_failure, names_overload, with_retries};
 use proto_time::Backoff;
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -23,7 +26,7 @@ use crate::{
     settings::Session,
 };
 
-/// How often each node is tried.
+/// How often each node is tried. Overload is retried until the timeout.
 const ROUNDS: u32 = 3;
 const PAUSE: Backoff = Backoff::from_millis(300, 300);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
@@ -55,16 +58,21 @@ impl VaultApi {
     pub(super) async fn request(&self, target: &str, body: Option<Value>) -> Result<Response, Failure> {
         let body = body.map(|body| Bytes::from(body.to_string()));
         let last_failure = Mutex::new("no node answered in time".to_owned());
-        let attempts = with_retries(ROUNDS, PAUSE, || async {
+        let rounds = AtomicU32::new(1);
+        let attempts = with_retries(u32::MAX, PAUSE, || async {
             for (address, node) in &self.nodes {
                 let why = match exchange(node, address, target, body.clone()).await {
+                    Ok(response) if names_overload(&response.errors()) => {
+                        rounds.store(1, Ordering::Relaxed);
+                        response.errors()
+                    }
                     Ok(response) if (502..=504).contains(&response.status) => response.errors(),
                     Ok(response) => return Attempt::Final(Some(response)),
                     Err(why) => why,
                 };
                 *last_failure.lock().await = format!("{why} (node {address})");
             }
-            Attempt::Transient(None, None)
+            if rounds.fetch_add(1, Ordering::Relaxed) < ROUNDS { Attempt::Transient(None, None) } else { Attempt::Final(None) }
         });
         let response = tokio::time::timeout(self.timeout, attempts).await.ok().flatten();
         let last_failure = last_failure.into_inner();

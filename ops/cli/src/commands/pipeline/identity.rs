@@ -119,7 +119,9 @@ async fn from_github(url: &str, bearer: &str, audience: &str) -> Result<Zeroizin
     let attempt = || async {
         let ask = async { client.get(url.clone()).bearer_auth(bearer).send().await?.error_for_status()?.bytes().await };
         match ask.await {
-            Err(error) if error.status().is_none_or(|status| !status.is_client_error()) => Attempt::Transient(Err(error), None),
+            Err(error) if error.status().is_none_or(|status| !status.is_client_error() || status.as_u16() == 429) => {
+                Attempt::Transient(Err(error), None)
+            }
             outcome => Attempt::Final(outcome),
         }
     };
