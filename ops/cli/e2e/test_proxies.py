@@ -135,5 +135,32 @@ class GatewayErrors(Case):
         self.expect("log", "/first v2")
         self.expect("seen", "after")
 
+    def test_a_session_outlasts_every_answer_of_a_proxy_but_not_its_revocation(self):
+        grpc = "200 content-type application/grpc string x hdr server envoy hdr grpc-status"
+        page = "content-type text/html string page"
+        answers = ["401", "403", f"404 {page}", "410", "500", f"200 {page}", f"{grpc} 7", f"{grpc} 12", f"{grpc} 16"]
+        balancer = self.balancer(
+            "http-request set-var(proc.answer) query if { path /choose }",
+            *(f"http-request return status {text} if {{ var(proc.answer) -m str {n} }}" for n, text in enumerate(answers)),
+            "http-response set-header server envoy",
+        )
+        choose = f"curl -s --cacert {self.cluster.ca_file} {balancer.url}/choose?"
+        self.put("key", "cached")
+        self.write(".holdfast.toml", 'environment = "development"\nprefixes = ["$APP"]\n')
+        token = self.token("development:*:read,list", "vault:token/create:tokens")
+        self.variables |= {"HOLDFAST_ADDR": balancer.url, "HOLDFAST_TOKEN": token}
+        self.addCleanup(self.attempt, "holdfast session end --timeout 1s")
+        self.sh("holdfast session start")
+        for number, answer in enumerate(answers):
+            self.attempt(f"{choose}{number}")
+            self.assertEqual(self.sh("holdfast run --timeout 300ms -- printenv KEY"), "cached\n", answer)
+            if answer.startswith("404"):
+                assert_times_out_with(self, "instead of Holdfast .HTTP 404", "holdfast get $APP/key")
+
+        self.sh(f"{choose}none")
+        self.fails(4, "", "holdfast get $APP/key -e production")
+        self.sh("holdfast token revoke --self")
+        self.fails(5, "cache are wiped", "holdfast run -- true")
+
     def requests(self, balancer):
         return (balancer.home / "log").read_text().replace(balancer.url, "")

@@ -13,13 +13,10 @@ use proto::Timeline;
 use tokio::time::Instant;
 use tonic::{
     Code, Request, Response, Status,
-    body::Body,
-    codegen::http,
     metadata::{Ascii, MetadataMap, MetadataValue},
     service::{Interceptor, interceptor::InterceptedService},
     transport::{Channel, Endpoint},
 };
-use tower::util::MapResponse;
 use uuid::Uuid;
 
 pub use self::edits::EditObserver;
@@ -27,6 +24,7 @@ use crate::{
     config::{BULK_ANSWER, BULK_BYTES, ClientConfig, ConfigError, Token},
     connecting::{Link, Way},
     error::ClientError,
+    gateway::GatewayFilter,
     node_choice::{Hint, NodeChoice},
     retry,
     timelines::{KnownTimelines, StreamTimeline},
@@ -40,9 +38,7 @@ const AUTHORIZATION: &str = "authorization";
 pub type Service = InterceptedService<Channel, Credentials>;
 
 /// The same for gRPC calls only: a load balancer's error page becomes a gRPC status, whose HTTP status is 200.
-pub(crate) type GrpcService = InterceptedService<MapResponse<Channel, ResponseFilter>, Credentials>;
-
-type ResponseFilter = fn(http::Response<Body>) -> http::Response<Body>;
+pub(crate) type GrpcService = InterceptedService<GatewayFilter, Credentials>;
 
 /// Speaks to a cluster. Cloning is cheap and shares the connections.
 #[derive(Clone)]
@@ -251,7 +247,7 @@ impl Client {
             let node = &self.nodes[index];
             let answer_by = deadline.max(Instant::now() + self.attempt_timeout);
             let (request, Link { channel, contact }) = (request(request_id, limit, answer_by), node.link(is_bulk));
-            let service = self.with_credentials(MapResponse::new(channel, retry::map_gateway_error as ResponseFilter));
+            let service = self.with_credentials(GatewayFilter(channel));
             // The last node is waited for: there is no other to ask instead.
             let has_others = attempt as usize + 1 < self.nodes.len();
             let status = tokio::select! {

@@ -29,6 +29,7 @@ mod cloud_login;
 mod config;
 mod connecting;
 mod error;
+mod gateway;
 mod names;
 mod node_choice;
 mod proxy;

@@ -6,7 +6,7 @@
 use std::{error::Error, time::Duration};
 
 use proto_time::Backoff;
-use tonic::{Code, Status, TimeoutExpired, body::Body, codegen::http, metadata::MetadataValue};
+use tonic::{Code, Status, TimeoutExpired};
 use uuid::Uuid;
 
 /// The cluster says with this that the call may be sent again as it is.
@@ -14,7 +14,7 @@ const AGAIN: (&str, &str) = ("holdfast-retry", "same-request-id");
 /// The cluster says with this that asking again at once would only repeat what failed.
 const LATER: (&str, &str) = (AGAIN.0, "later");
 /// The cluster says with this that it does not know whether the call was done.
-const OUTCOME: (&str, &str) = ("holdfast-outcome", "unknown");
+pub(crate) const OUTCOME: (&str, &str) = ("holdfast-outcome", "unknown");
 /// A node says with this that it takes no calls, and another one does.
 const ELSEWHERE: &str = "holdfast-elsewhere";
 const RETRY_AFTER: &str = "retry-after-ms";
@@ -78,18 +78,6 @@ pub(crate) fn rate_limit_wait(status: &Status, attempt: u32) -> Option<Duration>
 
 pub(crate) fn names_rate_limit(message: &str) -> bool {
     message.contains("the rate limit")
-}
-
-/// Turns a load balancer's error page into the status that gRPC defines for it. tonic would decode the page as a message, and would
-/// report a stream as open.
-pub(crate) fn map_gateway_error(response: http::Response<Body>) -> http::Response<Body> {
-    if !matches!(response.status().as_u16(), 502..=504) {
-        return response;
-    }
-    let mut status = Status::unavailable(format!("the load balancer reaches no ready node (HTTP {})", response.status()));
-    // The node may have failed after it received the call.
-    status.metadata_mut().insert(OUTCOME.0, MetadataValue::from_static(OUTCOME.1));
-    status.into_http()
 }
 
 /// Whether a response ended without a status, as it does when the node behind a proxy fails. tonic has no type for this.
