@@ -21,11 +21,12 @@ use uuid::Uuid;
 
 pub use self::edits::EditObserver;
 use crate::{
-    config::{BULK_ANSWER, BULK_BYTES, ClientConfig, ConfigError, Token},
+    config::{BULK_BYTES, ClientConfig, ConfigError, Token},
     connecting::{Link, Way},
     error::ClientError,
     gateway::GatewayFilter,
     node_choice::{Hint, NodeChoice},
+    ping_timeout::{PING_TIMEOUT_MAX, PING_TIMEOUT_MIN},
     retry,
     timelines::{KnownTimelines, StreamTimeline},
     words,
@@ -76,8 +77,7 @@ struct Links {
 
 impl Links {
     fn new(endpoint: &Endpoint, way: Option<&Way>) -> Links {
-        let bulk = endpoint.clone().keep_alive_timeout(BULK_ANSWER);
-        Links { usual: Link::new(endpoint, way), bulk: Link::new(&bulk, way) }
+        Links { usual: Link::new(endpoint, way, PING_TIMEOUT_MIN), bulk: Link::new(endpoint, way, PING_TIMEOUT_MAX) }
     }
 }
 
@@ -210,10 +210,11 @@ impl Client {
         F: Fn(GrpcService, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
+        let bytes = message.encoded_len();
         // Long work is not given up, and repeated at another node, for one late ping.
-        let is_bulk = message.encoded_len() >= BULK_BYTES || !self.attempt_timeout.is_zero();
+        let is_bulk = bytes >= BULK_BYTES || !self.attempt_timeout.is_zero();
         let mut call = Typed { message: || message.clone(), send, answer: None };
-        self.attempts((Limit::WholeCall, is_bulk), &mut call).await?;
+        self.attempts((Limit::WholeCall, is_bulk, bytes), &mut call).await?;
         Ok(call.answer())
     }
 
@@ -227,14 +228,14 @@ impl Client {
         let mut call = Typed { message, send, answer: None };
         let known = self.credentials.timelines.clone();
         let generation = known.generation();
-        let (request_id, address, own) = self.attempts((Limit::Opening, false), &mut call).await?;
+        let (request_id, address, own) = self.attempts((Limit::Opening, false, 0), &mut call).await?;
         Ok(Opened { answer: call.answer(), request_id, address, timeline: StreamTimeline { known, generation, own } })
     }
 
     /// Asks the nodes in turn. It returns the request id, and the address and timeline of the node that answered.
     async fn attempts(
         &self,
-        (limit, is_bulk): (Limit, bool),
+        (limit, is_bulk, bytes): (Limit, bool, usize),
         call: &mut dyn Call,
     ) -> Result<(Uuid, String, Option<Timeline>), ClientError> {
         let request_id = self.request_id.unwrap_or_else(Uuid::now_v7);
@@ -246,8 +247,8 @@ impl Client {
             let index = (choice.first + attempt as usize) % self.nodes.len();
             let node = &self.nodes[index];
             let answer_by = deadline.max(Instant::now() + self.attempt_timeout);
-            let (request, Link { channel, contact }) = (request(request_id, limit, answer_by), node.link(is_bulk));
-            let service = self.with_credentials(GatewayFilter(channel));
+            let (request, Link { channel, contact, speed }) = (request(request_id, limit, answer_by), node.link(is_bulk));
+            let (service, upload) = (self.with_credentials(GatewayFilter(channel)), speed.begin_upload(bytes));
             // The last node is waited for: there is no other to ask instead.
             let has_others = attempt as usize + 1 < self.nodes.len();
             let status = tokio::select! {
@@ -257,6 +258,7 @@ impl Client {
                         Status::unimplemented("a node of an older release handled the request instead of forwarding it")
                     }
                     Ok(Ok(headers)) => {
+                        upload.answered();
                         choice.answered(index, Hint::of(&headers, index, self.nodes.iter().map(|node| node.address.as_str())));
                         if let Some(handler) = &self.on_warning {
                             proto::warnings_in(&headers).iter().for_each(|warning| handler(warning));
@@ -270,6 +272,7 @@ impl Client {
                 },
                 () = contact.is_late(), if has_others && !contact.is_made() => contact.given_up(),
             };
+            drop(upload);
             self.credentials.timelines.observe(status.metadata());
             if let Some(wait) = retry::rate_limit_wait(&status, attempt + 1)
                 && began.elapsed() + wait < self.rate_limit_timeout

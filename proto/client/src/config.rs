@@ -5,17 +5,15 @@ use std::{fmt, time::Duration};
 use tonic::transport::{Endpoint, Uri};
 use zeroize::Zeroizing;
 
-use crate::connecting::{REACH_MAX, Way, has_system_roots};
+use crate::{
+    connecting::{REACH_MAX, Way, has_system_roots},
+    ping_timeout::{PING_INTERVAL, PING_TIMEOUT_MAX},
+};
 
 /// How long a call may take, all its attempts together, unless told otherwise.
 pub(crate) const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 /// A node that does not take a connection and finish its handshake in this time is passed over, however long the call may take.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
-/// While a call is under way a silent connection is asked after this time whether it lives, and is dead when the answer takes as long
-/// again: a node that was stopped or cut off costs 0.8 s, about as long as the others need to elect, not the whole deadline.
-const KEEP_ALIVE: Duration = Duration::from_millis(400);
-/// The same while a large message is sent: the question stands behind it, and a link of 2 Mbit/s takes four seconds for 1 MiB.
-pub(crate) const BULK_ANSWER: Duration = Duration::from_secs(10);
 /// Messages from this size on are large.
 pub(crate) const BULK_BYTES: usize = 32 << 10;
 
@@ -93,8 +91,8 @@ impl ClientConfig {
             .map_err(|error| bad(chain(&error)))?
             .origin(uri)
             .tcp_nodelay(true)
-            .http2_keep_alive_interval(KEEP_ALIVE)
-            .keep_alive_timeout(KEEP_ALIVE)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .keep_alive_timeout(PING_TIMEOUT_MAX)
             .initial_connection_window_size(8 << 20)
             .initial_stream_window_size(2 << 20);
         Ok((endpoint, way))

@@ -19,7 +19,10 @@ use rustls::{
     crypto::aws_lc_rs,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, TrustAnchor, pem::PemObject},
 };
-use tokio::{net::TcpStream, time::Instant};
+use tokio::{
+    net::TcpStream,
+    time::{Instant, timeout_at},
+};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::{
     Status,
@@ -28,7 +31,9 @@ use tonic::{
 use tower::{BoxError, Service};
 
 use crate::{
+    link_speed::LinkSpeed,
     names::Names,
+    ping_timeout::PingTimeout,
     proxy::{Proxy, with_fallback},
 };
 
@@ -144,24 +149,32 @@ impl Way {
 
     /// Waits for the TCP connection, and makes the TLS handshake on it.
     async fn secure(&self, tcp: BoxFuture<'_, Result<TcpStream, BoxError>>, deadline: Instant) -> Result<Connection, RouteError> {
-        let connecting = async {
-            let stream = tcp.await.map_err(RouteError)?;
-            let stream = match self.tls.connect(self.name.clone(), stream).await {
-                Err(error) if self.uses_system_roots && is_unknown_issuer(&error) => {
-                    return Err(RouteError("the server's certificate is not signed by a CA in the system's trust store".into()));
-                }
-                connected => connected.map_err(|error| RouteError(error.into()))?,
-            };
-            if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
-                return Err(RouteError("HTTP/2 was not negotiated".into()));
+        let began = Instant::now();
+        let stream = timeout_at(deadline, tcp).await.map_err(|_| RouteError(too_late().into()))?.map_err(RouteError)?;
+        // The handshake needs another round trip, which on a slow link may exceed this node's share of the time.
+        let reached = Instant::now();
+        let deadline = deadline.max(reached + ((reached - began) * 2).min(REACH_MAX));
+        let stream = match timeout_at(deadline, self.tls.connect(self.name.clone(), stream)).await {
+            Err(_) => return Err(RouteError(too_late().into())),
+            Ok(Err(error)) if self.uses_system_roots && is_unknown_issuer(&error) => {
+                return Err(RouteError("the server's certificate is not signed by a CA in the system's trust store".into()));
             }
-            Ok(TokioIo::new(stream))
+            Ok(connected) => connected.map_err(|error| RouteError(error.into()))?,
         };
-        tokio::time::timeout_at(deadline, connecting).await.unwrap_or_else(|_| Err(RouteError(too_late().into())))
+        if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
+            return Err(RouteError("HTTP/2 was not negotiated".into()));
+        }
+        // A handshake that was abandoned continues only with the next call, so a late one measures nothing.
+        let round_trip = if Instant::now() < deadline { reached.elapsed() } else { Duration::ZERO };
+        Ok(Connection { stream, round_trip })
     }
 }
 
-type Connection = TokioIo<TlsStream<TcpStream>>;
+struct Connection {
+    stream: TlsStream<TcpStream>,
+    /// How long the TLS handshake took.
+    round_trip: Duration,
+}
 
 /// Why one route to a node failed.
 struct RouteError(BoxError);
@@ -184,6 +197,7 @@ fn is_unknown_issuer(error: &io::Error) -> bool {
 pub(crate) struct Link {
     pub(crate) channel: Channel,
     pub(crate) contact: Contact,
+    pub(crate) speed: Arc<LinkSpeed>,
 }
 
 /// Whether a node has taken the connection, which may have broken since. Without TLS nobody knows, and it counts as taken.
@@ -191,23 +205,31 @@ pub(crate) struct Link {
 pub(crate) struct Contact(Option<Arc<AtomicBool>>);
 
 impl Link {
-    pub(crate) fn new(endpoint: &Endpoint, way: Option<&Way>) -> Link {
+    pub(crate) fn new(endpoint: &Endpoint, way: Option<&Way>, ping_timeout_min: Duration) -> Link {
+        let speed = Arc::new(LinkSpeed::new(ping_timeout_min));
         let Some(way) = way.cloned() else {
-            return Link { channel: endpoint.connect_lazy(), contact: Contact::default() };
+            // Tokens are sent without TLS only on loopback, which is fast.
+            let channel = endpoint.clone().keep_alive_timeout(ping_timeout_min).connect_lazy();
+            return Link { channel, contact: Contact::default(), speed };
         };
         let (http, proxy) = (way.connector(), Proxy::from_environment(endpoint.uri(), way.connector()));
         let is_made = Arc::<AtomicBool>::default();
         let contact = Contact(Some(is_made.clone()));
+        let shared_speed = speed.clone();
         let connect = tower::service_fn(move |to: Uri| {
             let (connecting, is_made) = (way.clone().connect(http.clone(), proxy.clone(), to), is_made.clone());
+            let speed = shared_speed.clone();
             async move {
                 is_made.store(false, Ordering::SeqCst);
                 let connected = connecting.await;
                 is_made.store(connected.is_ok(), Ordering::SeqCst);
-                connected
+                connected.map(|connection| {
+                    speed.reset(connection.round_trip);
+                    TokioIo::new(PingTimeout::new(connection.stream, speed))
+                })
             }
         });
-        Link { channel: endpoint.connect_with_connector_lazy(connect), contact }
+        Link { channel: endpoint.connect_with_connector_lazy(connect), contact, speed }
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::error::Error;
 
-use crate::config::chain;
+use crate::{config::chain, ping_timeout::SILENT};
 
 /// Begins the message of a failure with two causes, which are in plain words already.
 pub(crate) const THROUGH_PROXY: &str = "through the proxy in";
 
 /// What is said of a cause whose text holds one of these pieces, in lower case; the first that fits.
-const CAUSES: [(&[&str], &str); 18] = [
+const CAUSES: [(&[&str], &str); 19] = [
+    (&[SILENT, "keep-alive timed out"], SILENT),
     (&["proxy authorization required"], "it requires a valid login, as in http://USER:PASSWORD@HOST:PORT"),
     (&["tunnel error: unsuccessful"], "it refused or failed to connect to this host and port"),
     (&["alert: certificateexpired"], "the server rejected the client certificate because it has expired"),

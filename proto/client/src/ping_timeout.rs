@@ -1,0 +1,173 @@
+//! Fails a connection whose node has gone silent, after a time that suits the link.
+//!
+//! hyper sends the pings. Its own timeout is fixed before the connection exists, and expires even while data arrives, so it serves only
+//! as the upper bound.
+
+use std::{
+    io::{self, IoSlice},
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+    time::Duration,
+};
+
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    time::{Instant, Sleep},
+};
+
+use crate::link_speed::LinkSpeed;
+
+/// During a call, a connection is pinged after this much silence.
+pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(400);
+/// On a fast link, a node that was stopped or cut off thus costs 0.8 s, about as long as the others need to elect a leader.
+pub(crate) const PING_TIMEOUT_MIN: Duration = Duration::from_millis(400);
+/// Large messages and long calls always get this much. A link of 2 Mbit/s takes four seconds for 1 MiB.
+pub(crate) const PING_TIMEOUT_MAX: Duration = Duration::from_secs(10);
+pub(crate) const SILENT: &str = "the node stopped responding";
+
+// RFC 9113, sections 3.4, 4.1 and 6.7.
+const PREFACE_BYTES: usize = 24;
+const FRAME_HEADER_BYTES: usize = 9;
+const PING: u8 = 6;
+const ACK: u8 = 1;
+
+/// The client's side of an HTTP/2 connection, above TLS.
+pub(crate) struct PingTimeout<S> {
+    stream: S,
+    speed: Arc<LinkSpeed>,
+    pings: PingFinder,
+    acks: PingFinder,
+    last_read: Instant,
+    ping: Option<Wait>,
+    /// A full send buffer holds the ping back, so it has the same timeout.
+    blocked_write: Option<Wait>,
+    timer: Pin<Box<Sleep>>,
+}
+
+/// The timeout is fixed at the start, or new requests to a dead node would keep extending it.
+#[derive(Clone, Copy)]
+struct Wait {
+    began: Instant,
+    timeout: Duration,
+}
+
+impl<S> PingTimeout<S> {
+    pub(crate) fn new(stream: S, speed: Arc<LinkSpeed>) -> PingTimeout<S> {
+        PingTimeout {
+            stream,
+            speed,
+            pings: PingFinder { skip_bytes: PREFACE_BYTES, ..PingFinder::default() },
+            acks: PingFinder { ack_flag: ACK, ..PingFinder::default() },
+            last_read: Instant::now(),
+            ping: None,
+            blocked_write: None,
+            timer: Box::pin(tokio::time::sleep(PING_TIMEOUT_MAX)),
+        }
+    }
+
+    fn begin_wait(&self) -> Wait {
+        Wait { began: Instant::now(), timeout: self.speed.ping_timeout() }
+    }
+
+    fn poll_timeout<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+        let Some(wait) = self.ping.or(self.blocked_write) else { return Poll::Pending };
+        // Any data shows that the node is alive: the acknowledgement may be queued behind a large response.
+        self.timer.as_mut().reset(wait.began.max(self.last_read + PING_INTERVAL) + wait.timeout);
+        ready!(self.timer.as_mut().poll(context));
+        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, SILENT)))
+    }
+
+    fn limit_write<T>(&mut self, context: &mut Context<'_>, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        if written.is_ready() {
+            self.blocked_write = None;
+            return written;
+        }
+        self.blocked_write = self.blocked_write.or_else(|| Some(self.begin_wait()));
+        self.poll_timeout(context)
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for PingTimeout<S> {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let (this, start) = (self.get_mut(), buffer.filled().len());
+        let Poll::Ready(result) = Pin::new(&mut this.stream).poll_read(context, buffer) else {
+            return this.poll_timeout(context);
+        };
+        this.last_read = Instant::now();
+        if this.acks.scan(&buffer.filled()[start..])
+            && let Some(ping) = this.ping.take()
+        {
+            this.speed.set_round_trip(ping.began.elapsed());
+        }
+        Poll::Ready(result)
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for PingTimeout<S> {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(self: Pin<&mut Self>, context: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+        let this = self.get_mut();
+        let written = Pin::new(&mut this.stream).poll_write_vectored(context, slices);
+        let count = ready!(this.limit_write(context, written))?;
+        let mut left = count;
+        for slice in slices {
+            let sent = &slice[..left.min(slice.len())];
+            left -= sent.len();
+            if this.pings.scan(sent) {
+                this.ping = Some(this.begin_wait());
+                // The next read starts the timer.
+                context.waker().wake_by_ref();
+            }
+        }
+        Poll::Ready(Ok(count))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        let flushed = Pin::new(&mut this.stream).poll_flush(context);
+        this.limit_write(context, flushed)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.get_mut().stream).poll_shutdown(context)
+    }
+}
+
+/// Follows the frame headers of one direction. It never looks at a payload.
+#[derive(Default)]
+struct PingFinder {
+    /// [`ACK`] finds acknowledgements, and 0 finds pings.
+    ack_flag: u8,
+    header: [u8; FRAME_HEADER_BYTES],
+    filled: usize,
+    skip_bytes: usize,
+}
+
+impl PingFinder {
+    /// Whether the next bytes of the connection complete the header of such a frame.
+    fn scan(&mut self, mut bytes: &[u8]) -> bool {
+        let mut is_found = false;
+        loop {
+            let skipped = self.skip_bytes.min(bytes.len());
+            self.skip_bytes -= skipped;
+            let Some((byte, rest)) = bytes[skipped..].split_first() else { return is_found };
+            bytes = rest;
+            self.header[self.filled] = *byte;
+            self.filled += 1;
+            if self.filled == FRAME_HEADER_BYTES {
+                let [high, middle, low, kind, flags, ..] = self.header;
+                self.skip_bytes = u32::from_be_bytes([0, high, middle, low]) as usize;
+                self.filled = 0;
+                is_found |= kind == PING && (flags & ACK) == self.ack_flag;
+            }
+        }
+    }
+}
