@@ -89,7 +89,8 @@ impl Agent {
         self.forget_login();
         if self.tokens.can_log_in() || is_temporary(&failure) {
             self.warn(&failure);
-            tokio::time::sleep(pause).await;
+            // At most 30 s in an outage: after it, an agent that follows this one's token file waits only 45 s for a new token.
+            tokio::time::sleep(if failure.exit == Exit::Unavailable { pause / 2 } else { pause }).await;
             return Ok(());
         }
         if self.tokens.follows_file() {
