@@ -2,6 +2,7 @@ import asyncio
 import gc
 import os
 import threading
+import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 
@@ -100,6 +101,87 @@ def test_an_outage_is_bridged_for_max_stale_only(connect, root, relay, advance, 
     advance(51)
     with pytest.raises(holdfast.BackendUnavailableError, match=relay.address):
         client.get("key")
+
+
+def test_an_outage_costs_one_short_wait_even_if_the_login_hangs(connect, root, policy, advance, monkeypatch):
+    root.request(
+        "POST", "/machines", json={"name": root.environment, "grants": {"policies": [policy("read")], "ttl_ms": 600_000}}
+    )
+    issued = root.request("POST", f"/machines/{root.environment}/secret-ids", json={})
+    (is_up := threading.Event()).set()
+    client = connect(login=holdfast.MachineLogin(issued["role_id"], lambda: is_up.wait(30) and issued["secret_id"]), push=False)
+    for path in "abcd":
+        root.put(path, "1"), client.get(path), root.put(path, "2")
+    is_up.clear()
+    token = client._api.transport.tokens._token
+    token.valid_until, token.is_renewable = 0, False
+    advance(61)
+    started = time.monotonic()
+    for path, wait in zip("abcd", (0.05, 30, 30, 30), strict=True):
+        monkeypatch.setattr(_cache, "_STALE_WAIT_SECONDS", wait)
+        assert client.get(path).reveal() == "1"
+    assert time.monotonic() - started < 10
+    is_up.set()
+    eventually(lambda: {client.get(path).reveal() for path in "abcd"} == {"2"})
+
+
+def test_a_child_inherits_an_outage_and_finds_its_end(configured, root, relay, advance):
+    root.put("key", "1")
+    with holdfast.Client(relay.address, push=False) as client:
+        client.get("key"), root.put("key", "2"), relay.cut(), advance(61)
+        client._api.transport.timeout = 0.1
+        client.get("key")
+        client._api.transport.timeout = 10
+        with client._api.transport.breaker._mutex:
+            if (child := os.fork()) == 0:
+                code = 1
+                try:
+                    assert client.get("key").reveal() == "1"
+                    eventually(lambda: client.get("key").reveal() == "2")
+                    code = 0
+                finally:
+                    os._exit(code)
+        relay.is_down = False
+        assert os.waitpid(child, 0)[1] == 0
+
+
+def test_no_answer_of_a_proxy_drops_a_value(connect, root, advance):
+    async def proxy(_request):
+        return answer, b'{"reason": "NotFound"}' if answer == 404 else b"<html>", {}
+
+    root.put("key", "1")
+    client = connect(push=False)
+    client.get("key")
+    client._api.transport.runtime.send, client._api.transport.timeout = proxy, 0.02
+    advance(61)
+    for answer in (404, 200, 302, 401, 403, 429, 500):
+        with pytest.raises(holdfast.BackendUnavailableError if answer == 404 else holdfast.SecretsManagementError):
+            client.get("key", cached=False)
+        assert client.get("key").reveal() == "1"
+
+
+def test_heartbeats_keep_only_watched_secrets_ready_for_an_outage(connect, root, policy, relay, advance):
+    policies = [policy("read"), policy("list", path="app/*")]
+    client = connect(
+        relay.address, token=root.request("POST", "/tokens", json={"principal": "app", "policies": policies})["token"]
+    )
+    paths = ("app/key", "unlisted")
+    [root.put(path, "1") for path in paths], [client.get(path) for path in paths]
+
+    def heartbeats():
+        for _ in range(3):
+            advance(200)
+            asyncio.run(client._api.cache._confirm())
+
+    heartbeats()
+    assert len(root.audit.query(operation="secret.list")) == 1
+    relay.cut()
+    client._api.transport.timeout = 0.05
+    assert client.get("app/key").reveal() == "1"
+    assert fails(lambda: client.get("unlisted"), holdfast.BackendUnavailableError)
+    # As from a node that has lost its quorum.
+    heartbeats()
+    assert fails(lambda: client.get("app/key"), holdfast.BackendUnavailableError)
 
 
 def test_the_cache_catches_up_after_an_outage(connect, root, relay, advance):

@@ -54,14 +54,14 @@ class Workload:
         self.cluster, self.name, self.cloud = cluster, name, cloud
         self.audience = APPLICATION if cloud == "azure" else None
 
-    def client(self):
+    def client(self, **options):
         login = holdfast.CloudLogin(self.name, self.cloud, self.audience)
         return holdfast.Client(
-            self.cluster.addresses[0], ca_file=self.cluster.ca_file, environment=self.name, login=login, cache_ttl=0
+            self.cluster.addresses[0], ca_file=self.cluster.ca_file, environment=self.name, login=login, cache_ttl=0, **options
         )
 
-    def read(self):
-        with self.client() as client:
+    def read(self, **options):
+        with self.client(**options) as client:
             return client.get("key").reveal()
 
     def run(self, *arguments):
@@ -175,9 +175,22 @@ def test_a_refusal_by_the_cloud_is_told_from_its_outage(workload, clouds, platfo
     ):
         clouds.answer = answer
         with pytest.raises(error, match=text):
-            app.read()
+            app.read(timeout=0.1)
         done = app.log_in()
         assert done.returncode == code and text in done.stderr and "store" not in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize(("platform", "status"), [("lambda", 429), ("gce", 503)])
+def test_the_sdk_retries_an_overloaded_cloud(workload, clouds, platform, status):
+    async def recover(_seconds):
+        clouds.answer, runtime.sleep = None, sleep
+
+    with workload(platform).client() as client:
+        clouds.answer = aws_login.sts_error("Busy", "", status).response
+        runtime = client._api.transport.runtime
+        sleep, runtime.sleep = runtime.sleep, recover
+        assert client.get("key").reveal() == "value"
+    assert len(clouds.requests) == 2
 
 
 def test_a_misspelt_profile_does_not_fall_back_to_the_instance(workload, clouds, monkeypatch):

@@ -162,3 +162,30 @@ def test_a_given_token_causes_no_background_request_unless_it_is_to_be_renewed(c
     client.get("key")
     connect(token=issued["token"], renew_token=True).get("key")
     eventually(lambda: is_renewed(root, issued["details"]))
+
+
+def test_a_refused_credential_is_not_sent_for_every_call_but_a_new_one_is(connect, root, grants, advance):
+    def refused_request():
+        with pytest.raises(holdfast.AccessDeniedError) as raised:
+            client.get("key")
+        return raised.value.request_id
+
+    login, secret_id = machine(root, grants), "expired"
+    client = connect(login=holdfast.MachineLogin(login.role_id, lambda: secret_id))
+    first = refused_request()
+    advance(-60)
+    assert refused_request() == first
+    advance(120)
+    assert refused_request() != first
+    secret_id = login.secret_id
+    assert client.get("key").reveal() == "value"
+
+
+def test_a_login_retries_an_overloaded_node(connect, root, grants):
+    async def overloaded(request):
+        return answers.pop() if answers else await send(request)
+
+    answers = [(429, b'{"reason": "throttled", "retry_after_ms": 5}', {}), (503, b'{"reason": "unavailable"}', {})]
+    client = connect(login=machine(root, grants))
+    send, client._api.transport.runtime.send = client._api.transport.runtime.send, overloaded
+    assert client.get("key").reveal() == "value"

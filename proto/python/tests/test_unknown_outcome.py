@@ -63,3 +63,20 @@ def test_the_outcome_stays_unknown_across_a_new_token(connect, root, token, tmp_
 
     fail_once(client, NetworkError("timed out"), replace_token)
     assert error_of(client.put, "key", "x").outcome_unknown
+
+
+def test_a_write_whose_answer_is_lost_with_its_token_is_not_repeated(connect, root, token, tmp_path):
+    async def lose_answer(request):
+        runtime.send = send
+        await send(request)
+        root.request("DELETE", f"/tokens/{accessor}")
+        file.write_text(token("create", "update"))
+        raise NetworkError("timed out")
+
+    (file := tmp_path / "token").write_text(token("create"))
+    client = connect(token_file=file, cache_ttl=0)
+    accessor, runtime = client.request("GET", "/tokens/self")["accessor"], client._api.transport.runtime
+    send, runtime.send = runtime.send, lose_answer
+    error = error_of(client.put, "key", "x")
+    assert error.outcome_unknown and "token was replaced" in str(error)
+    assert len(root.history("key")) == 1

@@ -7,6 +7,9 @@ The age of an entry decides what a read does:
     up to the TTL + max_stale      asks the cluster, and returns the entry only if the cluster is unavailable
     older                          asks the cluster
 
+While the circuit breaker is open, the third case does not ask. Each heartbeat of the watch confirms the entries that it covers,
+so `max_stale` counts from the start of an outage, also for a secret that was last read hours ago.
+
 A watch drops entries as soon as they change, and all of them when the token's access or the cluster's timeline does.
 The TTL still applies, so a watch that is denied or cut off only costs time.
 """
@@ -20,7 +23,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import aclosing
 from dataclasses import dataclass
 
-from ._errors import SecretsManagementError
+from . import _wire
+from ._errors import BackendUnavailableError, SecretsManagementError, is_refusal
 from ._secret import Secret
 from ._single_flight import SingleFlight
 from ._transport import Transport
@@ -28,9 +32,11 @@ from ._watch import follow
 
 _log = logging.getLogger("holdfast")
 _ENTRIES_MAX = 4096
-# How long a caller waits for the cluster while a stale value is at hand.
-_STALE_WAIT_SECONDS = 2.0
-_REFRESH_PAUSE_SECONDS = 1.0
+# How long a caller waits for the cluster while a stale value is at hand, including a login. The manual promises 2 s.
+_STALE_WAIT_SECONDS = 1.8
+# The largest page of a listing.
+_LISTED_MAX = 10_000
+_WATCH_RESTART_SECONDS = 1.0
 # A refused watch is a record in the audit log, so it is not repeated often.
 _WATCH_PAUSE_SECONDS = 600.0
 
@@ -49,6 +55,10 @@ class _Entry:
     refresh_at: float
     fresh_until: float
     stale_until: float
+    expiry: float
+    is_refreshing: bool = False
+    # Whether the running watch reports every change since `index`. None until that matters.
+    is_watched: bool | None = None
 
 
 class Cache:
@@ -61,6 +71,9 @@ class Cache:
         push: bool,
     ) -> None:
         self._transport = transport
+        self._breaker = transport.breaker
+        # A node without a quorum still sends heartbeats, so after a failed read they confirm nothing until one succeeds.
+        self._trusts_heartbeats = True
         self._read = read
         self._ttl = ttl
         self._max_stale = max_stale
@@ -85,17 +98,16 @@ class Cache:
             if now >= entry.refresh_at:
                 self._refresh_in_background(path, entry)
             return entry.secret
-        has_stale = entry is not None and now < entry.stale_until
-        try:
-            return await self._fetch(path, min(self._transport.timeout, _STALE_WAIT_SECONDS) if has_stale else None)
-        except SecretsManagementError as error:
-            entry = self._entries.get(path)
-            if entry is None or _now() >= entry.stale_until:
-                raise
-            _log.warning("serving %s from the cache for up to %.0f s: %s", path, entry.stale_until - _now(), error)
-            # During the outage callers do not wait: the background refresh finds its end.
-            entry.fresh_until, entry.refresh_at = entry.stale_until, _now() + _REFRESH_PAUSE_SECONDS
+        if entry is None or now >= entry.stale_until:
+            return await self._fetch(path, None)
+        if self._defers(path):
             return entry.secret
+        try:
+            return await self._fetch_briefly(path)
+        except SecretsManagementError as error:
+            if entry := self._fall_back(path, error):
+                return entry.secret
+            raise
 
     def invalidate(self, path: str | None = None, index: float = math.inf) -> None:
         """Drops one entry if it was read before the record `index`, or drops all."""
@@ -111,26 +123,96 @@ class Cache:
 
     def note_read(self, path: str, secret: Secret, index: int) -> None:
         """After a read past the cache, an entry must neither go back to an older value nor be lost for an outage."""
+        self._note_answer()
         with self._mutex:
             self._flights.forget(path)
             self._reads.pop(path, None)
             if (old := self._entries.get(path)) and old.index < index:
                 entry = self._entry(secret, index, _now())
                 entry.fresh_until = min(entry.fresh_until, old.fresh_until)
+                entry.is_watched = old.is_watched
                 self._entries[path] = entry
 
     def note_failure(self, path: str, error: SecretsManagementError) -> None:
         """A refusal drops an entry, and a rejected token all of them. An outage drops none."""
-        if error.reason not in ("unavailable", "throttled"):
-            self.invalidate(None if error.reason == "unauthenticated" else path)
-        elif error.outcome_unknown:
+        if self._has_lost_access(error):
+            self.invalidate()
+        elif is_refusal(error):
+            self.invalidate(path)
+        elif error.outcome_unknown or error.reason == "fault":
             self.invalidate(path, index=0)
             if entry := self._entries.get(path):
                 entry.fresh_until = 0
 
     def after_fork(self) -> None:
         self._reset()
+        self._end_watch()
+
+    def _has_lost_access(self, error: SecretsManagementError) -> bool:
+        if is_refusal(error):
+            return error.status == 401
+        # The token was rejected, and there is no credential for another one.
+        return self._transport.tokens.is_rejected and error.reason in ("configuration", "unauthenticated")
+
+    def _note_answer(self) -> None:
+        self._trusts_heartbeats = True
+        self._breaker.close()
+
+    def _usable(self, path: str) -> _Entry | None:
+        entry = self._entries.get(path)
+        return entry if entry and _now() < entry.stale_until else None
+
+    def _defers(self, path: str) -> bool:
+        """During an outage, leaves the read to the breaker's task."""
+        if self._breaker.is_open:
+            self._breaker.defer(path, lambda: self._retry(path))
+        return self._breaker.is_deferred(path)
+
+    def _fall_back(self, path: str, error: SecretsManagementError) -> _Entry | None:
+        """Opens the breaker if a failed read has left an entry to answer with."""
+        if is_refusal(error) or (entry := self._usable(path)) is None:
+            return None
+        if not self._breaker.is_open:
+            _log.warning(
+                "serving %s from the cache for up to %.0f s, and others too: %s", path, entry.stale_until - _now(), error
+            )
+        self._trusts_heartbeats = False
+        self._breaker.open(path, lambda: self._retry(path))
+        return entry
+
+    async def _retry(self, path: str) -> None:
+        entry = self._usable(path)
+        # A slow read may have succeeded after its caller stopped waiting.
+        if entry and _now() >= min(entry.refresh_at, entry.fresh_until):
+            await self._fetch(path, None)
+
+    async def _fetch_briefly(self, path: str) -> Secret:
+        """Reads in the background, because a login, a DNS lookup or another caller's read can outlast a request's timeout."""
+        done, timeout = self._transport.runtime.event(), min(self._transport.timeout, _STALE_WAIT_SECONDS)
+        results: list[Secret | Exception] = []
+
+        async def fetch() -> None:
+            try:
+                results.append(await self._fetch(path, timeout))
+            except Exception as error:
+                results.append(error)
+            finally:
+                done.set()
+
+        self._transport.runtime.spawn(fetch)
+        await done.wait(_STALE_WAIT_SECONDS)
+        if not results:
+            if self._usable(path) is None:
+                return await self._fetch(path, None)
+            raise BackendUnavailableError(f"the cluster did not answer within {_STALE_WAIT_SECONDS} s", reason="unavailable")
+        if isinstance(result := results[0], Exception):
+            raise result
+        return result
+
+    def _end_watch(self) -> None:
         self._expire()
+        for entry in self._entries.copy().values():
+            entry.is_watched = False
 
     def _expire(self) -> None:
         """Keeps the entries only for an outage."""
@@ -144,6 +226,7 @@ class Cache:
             try:
                 secret, index = await self._read(path, timeout)
                 self._store(path, marker, self._entry(secret, index, started))
+                self._note_answer()
                 return secret
             except SecretsManagementError as error:
                 self.note_failure(path, error)
@@ -159,19 +242,22 @@ class Cache:
         expiry = _now() + secret.expires_at.timestamp() - time.time() if secret.expires_at else math.inf
         fresh_until = min(started + self._ttl, expiry)
         refresh_at = started + self._ttl * random.uniform(0.7, 0.9)
-        return _Entry(secret, index, refresh_at, fresh_until, min(fresh_until + self._max_stale, expiry))
+        return _Entry(secret, index, refresh_at, fresh_until, min(fresh_until + self._max_stale, expiry), expiry)
 
     def _store(self, path: str, marker: object, entry: _Entry) -> None:
         with self._mutex:
             if self._reads.get(path) is not marker or self._transport.is_closed:
                 return
-            self._entries.pop(path, None)
+            if (old := self._entries.pop(path, None)) and old.is_watched:
+                entry.is_watched = True
             if len(self._entries) >= _ENTRIES_MAX:
                 self._entries.pop(next(iter(self._entries.copy())), None)
             self._entries[path] = entry
             if _now() < self._watch_at:
                 # The next watch would miss the changes before its start.
                 entry.fresh_until = min(entry.fresh_until, self._watch_at)
+                if self._watch_at < math.inf:
+                    entry.is_watched = False
                 return
             self._watch_at = math.inf
             # The watch starts at this read. Other reads in flight may be older, and it would miss their changes.
@@ -183,20 +269,44 @@ class Cache:
             try:
                 await self._fetch(path, None)
             except SecretsManagementError as error:
-                _log.debug("cannot refresh %s: %s", path, error)
-            finally:
-                entry.refresh_at = _now() + _REFRESH_PAUSE_SECONDS
+                self._fall_back(path, error)
 
         with self._mutex:
-            if entry.refresh_at == math.inf:
+            if entry.is_refreshing:
                 return
-            entry.refresh_at = math.inf
-        self._transport.runtime.spawn(refresh)
+            entry.is_refreshing = True
+        if not self._defers(path):
+            self._transport.runtime.spawn(refresh)
+
+    async def _confirm(self) -> None:
+        """A heartbeat says that no watched entry has changed, so each can bridge an outage that starts now."""
+        if not self._trusts_heartbeats or not self._max_stale:
+            return
+        now = _now()
+        # A pulled secret can change in its external store without an event.
+        entries = {path: one for path, one in self._entries.copy().items() if now < one.stale_until and not one.secret.source}
+        if any(entry.is_watched is None and entry.fresh_until <= now for entry in entries.values()):
+            listed = await self._listed()
+            for path, entry in entries.items():
+                if entry.is_watched is None:
+                    entry.is_watched = path in listed
+        for entry in entries.values():
+            if entry.is_watched:
+                entry.stale_until = max(entry.stale_until, min(now + self._max_stale, entry.expiry))
+
+    async def _listed(self) -> set[str]:
+        """The watch is silent about secrets that the caller may read but not list."""
+        query = _wire.query({"recursive": True, "names_only": True, "limit": _LISTED_MAX})
+        try:
+            page = await self._transport.call("GET", self._transport.route("secrets") + query, None, _STALE_WAIT_SECONDS)
+        except SecretsManagementError:
+            return set()
+        return {entry["path"] for entry in page["entries"]}
 
     async def _watch(self, after: int) -> None:
         pause = 0.0
         try:
-            async with aclosing(follow(self._transport, "", after, self.invalidate)) as changes:
+            async with aclosing(follow(self._transport, "", after, self.invalidate, self._confirm)) as changes:
                 async for change in changes:
                     # A move names only one of its two paths.
                     self.invalidate(None if change.change == "move" else change.path, change.index)
@@ -205,8 +315,9 @@ class Cache:
                 pause = _WATCH_PAUSE_SECONDS
                 _log.warning("push invalidation is off, so cached secrets can be %g s old: %s", self._ttl, error)
             else:
-                pause = _REFRESH_PAUSE_SECONDS
-                self.invalidate()
+                pause = _WATCH_RESTART_SECONDS
+                if is_refusal(error) or self._has_lost_access(error):
+                    self.invalidate()
         finally:
             self._watch_at = _now() + pause
-            self._expire()
+            self._end_watch()

@@ -471,8 +471,8 @@ def _after_fork() -> None:
         api.transport.runtime.after_fork()
         api.transport.nodes.in_flight.clear()
         api.cache.after_fork()
-        api.offline.after_fork()
         api.transport.tokens.after_fork()
+        api.transport.breaker.after_fork()
 
 
 if hasattr(os, "register_at_fork"):

@@ -51,7 +51,8 @@ def _from_aws(audience: str) -> str:
     except errors.ClientError as error:
         # The message may quote the session token.
         code = error.response.get("Error", {}).get("Code", "")
-        is_transient = code.startswith("Throttling") or error.response["ResponseMetadata"]["HTTPStatusCode"] >= 500
+        status = error.response["ResponseMetadata"]["HTTPStatusCode"]
+        is_transient = code.startswith("Throttling") or status == 429 or status >= 500
         raise _failure("AWS", code + _AWS_ADVICE.get(code, ""), is_transient) from None
     except errors.BotoCoreError as error:
         raise _failure("AWS", str(error), isinstance(error, errors.ConnectionError | errors.HTTPClientError)) from None

@@ -77,6 +77,12 @@ def from_problem(problem: Mapping[str, Any], request_id: str | None, advice: str
     return kind(message, reason=reason, status=status, request_id=request_id, outcome_unknown=problem.get("outcome") == "unknown")
 
 
+def is_refusal(error: Exception) -> bool:
+    """Whether Holdfast itself refused. A failure of a node, a proxy, a cloud or this machine says nothing about access."""
+    failures = ("unavailable", "late", "throttled", "rules-moved", "fault")
+    return isinstance(error, SecretsManagementError) and error.status is not None and error.reason not in failures
+
+
 def misconfigured(message: str) -> SecretsManagementError:
     return SecretsManagementError(message, reason="configuration")
 

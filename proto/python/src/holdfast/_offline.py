@@ -12,8 +12,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
 
-from ._backoff import Backoff
-from ._errors import SecretsManagementError
+from ._errors import SecretsManagementError, is_refusal
 from ._runtime import T
 from ._secret import Secret, decode
 from ._transport import Transport
@@ -23,7 +22,6 @@ _log = logging.getLogger("holdfast")
 _COMMAND_SECONDS = 60.0
 # Each use of the cache starts a process and is reported, so its answers are reused for this long.
 _REUSE_SECONDS = 10.0
-_PROBE_SECONDS = (0.5, 5.0)
 _SEEN_MAX = 4096
 
 
@@ -38,10 +36,13 @@ class OfflineCache:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._session = transport.settings.session
-        # While this is set, reads do not wait for the cluster. A background task notices its return.
-        self.is_offline = False
         self._seen: dict[SecretId, int | None] = {}
         self._recent: dict[SecretId, tuple[Secret, float]] = {}
+
+    @property
+    def is_offline(self) -> bool:
+        """Whether this cache has been needed in the current outage. Reads then do not wait for the cluster."""
+        return self._transport.breaker.is_open and self._transport.breaker.is_deferred(self)
 
     @property
     def exists(self) -> bool:
@@ -56,7 +57,7 @@ class OfflineCache:
             try:
                 secrets = await online()
             except SecretsManagementError as error:
-                if error.status in (401, 403, 404, 410) or error.reason == "sealed":
+                if is_refusal(error) and (error.status in (401, 403, 404, 410) or error.reason == "sealed"):
                     await self._note(dict.fromkeys(ids))
                 raise
             await self._note({one: secret.version for one, secret in zip(ids, secrets, strict=True)})
@@ -80,9 +81,6 @@ class OfflineCache:
 
         return await (self._either(list_and_note, load) if self.exists else online())
 
-    def after_fork(self) -> None:
-        self.is_offline = False
-
     async def _either(self, online: Callable[[], Awaitable[T]], offline: Callable[[], Awaitable[T]]) -> T:
         if self.is_offline:
             with contextlib.suppress(SecretsManagementError):
@@ -97,21 +95,15 @@ class OfflineCache:
             except SecretsManagementError as failure:
                 error.args = (f"{error.args[0]}; {failure}",)
                 raise error from None
-        if not self.is_offline:
-            self.is_offline = True
-            self._transport.runtime.spawn(self._probe)
+        self._transport.breaker.open(self, self._probe)
         return cached
 
     async def _probe(self) -> None:
-        backoff = Backoff(*_PROBE_SECONDS)
-        while self.is_offline:
-            await self._transport.runtime.sleep(backoff.next())
-            try:
-                await self._transport.call("GET", "/tokens/self")
-            except SecretsManagementError as error:
-                if error.reason == "unavailable":
-                    continue
-            self.is_offline = False
+        try:
+            await self._transport.call("GET", "/tokens/self")
+        except SecretsManagementError as error:
+            if error.reason == "unavailable":
+                raise
         self._recent = {}
 
     async def _load(self, ids: Sequence[SecretId]) -> list[Secret]:

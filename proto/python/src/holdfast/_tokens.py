@@ -1,6 +1,7 @@
 """The one source of each request's token: a fixed one, one from a file, or one from a login. It also renews them."""
 
 import contextlib
+import copy
 import logging
 import math
 import os
@@ -9,9 +10,9 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 
-from ._auth import Login
+from ._auth import CloudLogin, Login
 from ._backoff import Backoff
-from ._errors import SecretsManagementError, misconfigured
+from ._errors import SecretsManagementError, is_refusal, misconfigured
 from ._files import read_text
 from ._runtime import Runtime
 from ._settings import Settings
@@ -22,7 +23,8 @@ _log = logging.getLogger("holdfast")
 _FILE_CHECK_SECONDS = 1.0
 _EXPIRY_MARGIN_SECONDS = 5.0
 _RETRY_SECONDS = (0.5, 30.0)
-_TRANSIENT = ("unavailable", "late", "throttled")
+_CREDENTIAL_RETRY_SECONDS = (0.2, 2.0)
+_REFUSED_LOGIN_SECONDS = (1.0, 30.0)
 
 
 @dataclass
@@ -42,19 +44,40 @@ class _Token:
         self.is_renewable = _can_be_extended(details)
 
 
+@dataclass
+class _RefusedLogin:
+    """Failed logins are recorded and rate-limited, so the same credential is not sent again for every call."""
+
+    credential_hash: int
+    error: SecretsManagementError
+    backoff: Backoff
+    retry_at: float = 0.0
+
+
 class Tokens:
     def __init__(
-        self, settings: Settings, runtime: Runtime, call: Callable[[str, str, Json | None, str | None], Awaitable[Json]]
+        self,
+        settings: Settings,
+        runtime: Runtime,
+        call: Callable[[str, str, Json | None, str | None], Awaitable[Json]],
+        timeout: Callable[[], float],
     ) -> None:
         self._settings = settings
         self._runtime = runtime
         self._call = call
+        self._timeout = timeout
+        self._refused: _RefusedLogin | None = None
         self._file = os.path.abspath(settings.token_file) if settings.token_file is not None else None
         self._read_file_at = 0.0
         self._is_file_unreadable = False
         self._logins = SingleFlight[_Token](runtime)
         self._token: _Token | None = None
         self._fixed = None if settings.token is None else _checked(settings.token, "the token")
+
+    @property
+    def is_rejected(self) -> bool:
+        """Whether the cluster has rejected the token, and there is no other one yet."""
+        return self._token is not None and self._token.is_rejected
 
     async def current(self) -> str | None:
         token, now = self._token, time.monotonic()
@@ -116,12 +139,38 @@ class Tokens:
             await self._renew(token)
             if not token.is_rejected and time.monotonic() < token.valid_until:
                 return self._adopt(replace(token))
-        method, body = await self._runtime.offload(login.request)
+        method, body = await self._credential(login)
+        # A cloud issues a new JWT for the same identity each time.
+        credential_hash = 0 if isinstance(login, CloudLogin) else hash(repr(body))
+        refused = self._refused if self._refused and self._refused.credential_hash == credential_hash else None
         started = time.monotonic()
-        answer = await self._call("POST", f"/login/{method}", body, None)
+        if refused and started < refused.retry_at:
+            raise copy.copy(refused.error)
+        try:
+            answer = await self._call("POST", f"/login/{method}", body, None)
+        except SecretsManagementError as error:
+            if is_refusal(error) or (refused and error.reason == "throttled"):
+                refused = self._refused = refused or _RefusedLogin(
+                    credential_hash, copy.copy(error), Backoff(*_REFUSED_LOGIN_SECONDS)
+                )
+                refused.retry_at = time.monotonic() + refused.backoff.next()
+            raise
+        self._refused = None
         token = _Token(answer["token"], clock_offset=started - parse_time(answer["details"]["created_at"]).timestamp())
         token.learn(answer["details"])
         return self._adopt(token)
+
+    async def _credential(self, login: Login) -> tuple[str, dict[str, str]]:
+        """A cloud's token service throttles workloads that start together, so it is retried like a node."""
+        deadline, backoff = time.monotonic() + self._timeout(), Backoff(*_CREDENTIAL_RETRY_SECONDS)
+        while True:
+            try:
+                return await self._runtime.offload(login.request)
+            except SecretsManagementError as error:
+                pause = backoff.next()
+                if error.reason != "unavailable" or time.monotonic() + pause >= deadline:
+                    raise
+            await self._runtime.sleep(pause)
 
     async def _keep_renewed(self, token: _Token) -> None:
         """Renews at half of the remaining lifetime. A secret ID or TOTP code may be good for one login only."""
@@ -147,7 +196,7 @@ class Tokens:
                     return
             details = await self._call("POST", "/tokens/self/renew", {}, token.text)
         except SecretsManagementError as error:
-            if error.reason in _TRANSIENT:
+            if not is_refusal(error):
                 raise
             _log.info("cannot renew the token: %s", error)
             token.is_renewable = False

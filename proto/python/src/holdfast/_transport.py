@@ -11,6 +11,7 @@ from typing import Any, cast
 
 from . import _timelines, _wire
 from ._backoff import Backoff
+from ._circuit_breaker import CircuitBreaker
 from ._errors import BackendUnavailableError, SecretsManagementError, from_problem, misconfigured
 from ._node_choice import NodeChoice
 from ._runtime import NetworkError, Request, Response, Runtime, T
@@ -40,12 +41,15 @@ class _Problem(Exception):
 
     def __init__(self, status: int, content: bytes) -> None:
         self.document: Json = _document(content)
-        if "reason" not in self.document:
+        if not re.fullmatch(r"[a-z-]+", str(self.document.get("reason"))):
             # A proxy, or another kind of server. Its text is not repeated, as it might echo the request.
             self.document = {"detail": f"HTTP status {status} from something that is not the Holdfast API", "reason": "fault"}
             if status >= 500:
                 # The node behind it may have failed after it received the request.
                 self.document["outcome"] = "unknown"
+            elif status in (404, 410):
+                # Traefik, for one, has no route while no node is ready. That says nothing about a secret.
+                status = 503
         self.document["status"] = status
 
 
@@ -54,7 +58,8 @@ class Transport:
         self.runtime = runtime
         self.timeout = timeout
         self.is_closed = False
-        self.tokens = Tokens(settings, runtime, self._call_as)
+        self.tokens = Tokens(settings, runtime, self._call_as, lambda: self.timeout)
+        self.breaker = CircuitBreaker(runtime)
         self.settings = settings
         self.nodes = NodeChoice(settings.addresses)
         self.timelines = _timelines.Timelines()
@@ -121,6 +126,8 @@ class Transport:
                 for line in lines:
                     if not is_wanted():
                         return
+                    if not line.startswith(b"{"):
+                        raise NetworkError("it is not from the Holdfast API")
                     message = json.loads(line)
                     if "problem" in message:
                         self.nodes.failed(node)
@@ -183,6 +190,12 @@ class Transport:
             return await self._retry(attempt, request, timeout, self.tokens.advice())
         except SecretsManagementError as error:
             error.outcome_unknown |= rejection.outcome_unknown
+            if error.reason == "request-reused":
+                # The cluster repeats an answer only for the same token, and a new request ID could apply the change twice.
+                error.args = (
+                    "the change may have been made, but the token was replaced before its answer arrived; read to check",
+                )
+                error.outcome_unknown = True
             raise
 
     async def _retry(

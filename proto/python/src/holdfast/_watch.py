@@ -1,12 +1,12 @@
 """Follows the change feed without gaps or repeats, across broken connections and failed nodes."""
 
 import time
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
 
 from . import _wire
 from ._backoff import Backoff
-from ._errors import SecretsManagementError
+from ._errors import SecretsManagementError, is_refusal
 from ._models import Change, parse
 from ._transport import Transport
 
@@ -17,7 +17,11 @@ _BACKOFF_SECONDS_MAX = 5.0
 
 
 async def follow(
-    transport: Transport, prefix: str, after: int, on_access_change: Callable[[], None] = lambda: None
+    transport: Transport,
+    prefix: str,
+    after: int,
+    on_access_change: Callable[[], None] = lambda: None,
+    on_heartbeat: Callable[[], Awaitable[None]] | None = None,
 ) -> AsyncGenerator[Change, None]:
     """Waits out outages. Ends when the client is closed, and raises when the cluster refuses the watch."""
     backoff = Backoff(_BACKOFF_SECONDS_MIN, _BACKOFF_SECONDS_MAX)
@@ -43,12 +47,14 @@ async def follow(
                         on_access_change()
                     if not event["progress"]:
                         yield parse(Change, event)
+                    elif on_heartbeat:
+                        await on_heartbeat()
         except SecretsManagementError as error:
             is_transient = error.reason in ("unavailable", "late", "throttled", "closed")
             # A stream ends when its token expires. A new token continues it.
             if not is_transient and not (error.reason == "unauthenticated" and await transport.tokens.discard(token)):
                 raise
-            if not is_transient and token is None:
+            if not is_transient and token is None and (is_refusal(error) or transport.tokens.is_rejected):
                 # The login itself was refused. Its credential may be replaced, but until then the client has no access.
                 on_access_change()
         if time.monotonic() - started >= _BACKOFF_SECONDS_MAX:

@@ -228,7 +228,7 @@ class Secrets:
             # Also after a cancellation: the change may have been made.
             if failure is None:
                 self.cache.invalidate(path)
-                self.offline.is_offline = False
+                self.transport.breaker.close()
 
 
 def _secret(path: str, answer: Json) -> Secret:

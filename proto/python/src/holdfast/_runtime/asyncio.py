@@ -170,5 +170,6 @@ class _Event:
     def set(self) -> None:
         self._future.set_result(None)
 
-    async def wait(self) -> None:
-        await asyncio.wrap_future(self._future)
+    async def wait(self, timeout: float | None = None) -> None:
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(asyncio.wrap_future(self._future), timeout)

@@ -142,5 +142,5 @@ class _Event:
     def set(self) -> None:
         self._event.set()
 
-    async def wait(self) -> None:
-        self._event.wait()
+    async def wait(self, timeout: float | None = None) -> None:
+        self._event.wait(timeout)
