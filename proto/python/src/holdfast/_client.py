@@ -56,6 +56,10 @@ if TYPE_CHECKING:
 
 _Self = TypeVar("_Self", bound="_BaseClient")
 _open_clients: "weakref.WeakSet[Secrets]" = weakref.WeakSet()
+# The arguments of clients that name no cluster or environment. The pytest fixture redirects those clients.
+discovered_clients: "weakref.WeakKeyDictionary[_BaseClient, tuple[Settings, tuple[float, float, float, bool]]]" = (
+    weakref.WeakKeyDictionary()
+)
 
 
 class _BaseClient(Wrapper[Secrets], ABC):
@@ -104,7 +108,10 @@ class _BaseClient(Wrapper[Secrets], ABC):
             raise ValueError("timeout must be positive")
         given = Settings(addresses, environment, token, token_file, login, ca_file, cert_file, key_file)
         settings = replace(discover(given, profile), renew_token=renew_token)
-        self._open(settings, seconds(timeout), seconds(cache_ttl), seconds(max_stale), push)
+        options = (seconds(timeout), seconds(cache_ttl), seconds(max_stale), push)
+        self._open(settings, *options)
+        if not (addresses or profile or environment):
+            discovered_clients[self] = (given, options)
 
     def _open(self, settings: Settings, timeout: float, cache_ttl: float, max_stale: float, push: bool) -> None:
         self._settings = settings
