@@ -113,6 +113,18 @@ impl Conduit {
         async move { self.replica.read_barrier().await.is_ok() }
     }
 
+    /// As [`leader_is_current`](Conduit::leader_is_current), on any node. Hearing the leader is not enough: it may be in a minority too.
+    pub fn is_current(&self) -> impl Future<Output = bool> + Send {
+        async move {
+            let Some(leader) = self.replica.leader() else { return false };
+            if leader.id == self.replica.id() {
+                return self.leader_is_current().await;
+            }
+            let Some(index) = self.forwarder.read_index(leader).await else { return false };
+            self.replica.watch_applied().wait_for(|applied| *applied >= Some(index)).await.is_ok()
+        }
+    }
+
     /// Waits until this node has heard from its cluster again, and has applied all that it then knew of. It writes no record.
     pub async fn caught_up(&self) {
         let (mut since, mut term) = (Instant::now(), self.replica.status().term);

@@ -15,7 +15,7 @@ use node_domain::{Ask, Command};
 use parking_lot::Mutex;
 use proto::peer::v1::forward_client::ForwardClient;
 use proto::peer::v1::forward_server::{Forward, ForwardServer};
-use proto::peer::v1::{CommandBundle, ForwardedCommand, ForwardedOutcome, OutcomeBundle};
+use proto::peer::v1::{CommandBundle, ForwardedCommand, ForwardedOutcome, OutcomeBundle, ReadIndexRequest, ReadIndexResponse};
 use proto_record::codec::{self, Kind};
 use raft::transport::grpc::{PeerChannels, PeerIdentity};
 use raft::{Leader, Replica, Role};
@@ -39,6 +39,8 @@ const MESSAGE_BYTES_MAX: usize = 16 << 20;
 const QUEUE_MAX: usize = 8192;
 /// How long the leader may take to accept a stream.
 const CONNECT_TIME: Duration = Duration::from_secs(1);
+/// A leader that was cut off never answers, and by then its successor can be asked.
+const READ_INDEX_TIME: Duration = Duration::from_secs(2);
 
 const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX + BUNDLE_BYTES < MESSAGE_BYTES_MAX);
 
@@ -73,6 +75,13 @@ impl Forwarder {
             return Err(Undecided::NotHappened(format!("the stream to node {} ended", leader.id)));
         }
         outcome.await.unwrap_or_else(|_| Err(Undecided::Unknown(format!("the stream to node {} ended", leader.id))))
+    }
+
+    /// The result of a read barrier at the leader. `None` if it fails, or the leader's release lacks the call.
+    pub(crate) async fn read_index(&self, leader: Leader) -> Option<u64> {
+        let mut client = ForwardClient::new(self.channels.shared(leader.id, &leader.member.as_ref()?.peer_address));
+        let answer = tokio::time::timeout(READ_INDEX_TIME, client.read_index(ReadIndexRequest {})).await;
+        Some(answer.ok()?.ok()?.into_inner().index)
     }
 
     fn link_to(&self, leader: &Leader) -> Option<mpsc::Sender<Outgoing>> {
@@ -209,6 +218,11 @@ pub fn forward_service(
 #[tonic::async_trait]
 impl Forward for ForwardService {
     type CommandsStream = Pin<Box<dyn Stream<Item = Result<OutcomeBundle, Status>> + Send>>;
+
+    async fn read_index(&self, _request: Request<ReadIndexRequest>) -> Result<Response<ReadIndexResponse>, Status> {
+        let index = self.replica.read_barrier().await.map_err(|error| Status::unavailable(error.to_string()))?;
+        Ok(Response::new(ReadIndexResponse { index }))
+    }
 
     async fn commands(&self, request: Request<Streaming<CommandBundle>>) -> Result<Response<Self::CommandsStream>, Status> {
         let peer = request.extensions().get().copied();
