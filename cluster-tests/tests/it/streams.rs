@@ -1,6 +1,7 @@
-//! How many streams one principal may have open on a node.
+//! How many streams one principal may have open on a node, and what a watch of named secrets shows.
 
 use cluster_tests::processes::{ProcessCluster, READY};
+use futures::StreamExt;
 use proto::v1;
 use proto_client::Client;
 use std::time::{Duration, Instant};
@@ -34,7 +35,7 @@ async fn streams_of_one_principal_are_bounded_and_one_that_ends_makes_room() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, root) = world(directory.path()).await;
     let mut open = vec![root.secrets().watch(watch()).await.unwrap(), root.secrets().watch(watch()).await.unwrap()];
-    let first = futures::StreamExt::next(&mut open[0]).await.unwrap().unwrap();
+    let first = open[0].next().await.unwrap().unwrap();
     assert!(first.progress && first.index > 0, "it says where to go on, should this node end: {first:?}");
     let tail = root.audit().tail(v1::TailRequest::default()).await.unwrap();
     let refused = root.secrets().watch(watch()).await.unwrap_err();
@@ -55,4 +56,56 @@ async fn streams_of_one_principal_are_bounded_and_one_that_ends_makes_room() {
         assert!(refused.code == Code::ResourceExhausted && Instant::now() < deadline, "{}", refused.message);
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
+}
+
+fn named(after_index: u64) -> v1::WatchPathsRequest {
+    v1::WatchPathsRequest { environment: "production".into(), paths: vec!["a".into(), "b".into()], after_index, prefix: None }
+}
+
+async fn allow_reading(root: &Client, path: &str) {
+    let rule =
+        v1::Rule { environment: "production".into(), path: path.into(), capabilities: vec!["read".into()], ..Default::default() };
+    let policy = Some(v1::Policy { name: "app".into(), rules: vec![rule], ..Default::default() });
+    root.policies().put(v1::PutPolicyRequest { policy, ..Default::default() }).await.unwrap();
+}
+
+async fn put(root: &Client, path: &str) -> u64 {
+    let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes("x".to_owned().into())) });
+    let request = v1::PutRequest { environment: "production".into(), path: path.into(), value, ..Default::default() };
+    root.secrets().put(request).await.unwrap().index
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn five_hundred_readers_are_told_only_of_the_secrets_they_name_and_only_while_they_may_read_them() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    cluster.start_all();
+    cluster.ready().await;
+    let root = cluster.client(None).await;
+    allow_reading(&root, "*").await;
+    let request = v1::CreateTokenRequest { principal: "app".into(), policies: vec!["app".into()], ..Default::default() };
+    cluster.keep_root_token(&root.tokens().create(request).await.unwrap().token);
+    let (app, start) = (cluster.client(None).await, put(&root, "a").await);
+    let secrets = app.secrets();
+    let mut watches = futures::future::try_join_all((0..500).map(|_| secrets.watch_paths(named(start)))).await.unwrap();
+
+    put(&root, "unnamed").await;
+    for (from, to) in [("a", "b"), ("b", "hidden")] {
+        let request =
+            v1::CopyRequest { environment: "production".into(), from: from.into(), to: to.into(), ..Default::default() };
+        root.secrets().r#move(request).await.unwrap();
+    }
+    for events in &mut watches {
+        let changes = events.map(Result::unwrap).filter(|event| std::future::ready(!event.progress));
+        let seen: Vec<String> = changes.take(3).map(|event| format!("{} {}", event.change, event.path)).collect().await;
+        assert_eq!(seen, ["move a", "move b", "move b"]);
+    }
+
+    allow_reading(&root, "a").await;
+    put(&root, "b").await;
+    for events in watches {
+        let mut rest = events.filter(|event| std::future::ready(!event.as_ref().is_ok_and(|event| event.progress)));
+        assert_eq!(rest.next().await.unwrap().unwrap_err().code, Code::PermissionDenied);
+    }
+    assert_eq!(secrets.watch_paths(named(start)).await.unwrap_err().code, Code::PermissionDenied);
 }

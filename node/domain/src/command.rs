@@ -224,6 +224,12 @@ pub enum Command {
     Transfer {
         commands: Vec<Command>,
     },
+    /// A watch of named secrets, and of a folder if there is a `prefix`. It needs `FOLDERS_LEVEL`.
+    WatchPaths {
+        environment: EnvironmentName,
+        paths: Vec<SecretPath>,
+        prefix: Option<String>,
+    },
 }
 
 /// What the cluster asks of itself.

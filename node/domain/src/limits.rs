@@ -67,6 +67,8 @@ pub const IN_USE_MS_MIN: u64 = 60 * 60 * 1000;
 pub const SPARED_MS: u64 = 3 * 24 * 60 * 60 * 1000;
 /// Most secrets read by one call.
 pub const READ_MANY_MAX: usize = 256;
+/// Most secrets that one watch names.
+pub const WATCH_PATHS_MAX: usize = 1000;
 /// Most changes in one transaction.
 pub const TRANSACTION_ITEMS_MAX: usize = 128;
 /// Most sealed bytes in one transaction: it must fit a batch.

@@ -106,7 +106,7 @@ table! {
     SecretMove = 22 "secret.move" Delete SecretChange Allowed,
     /// Apply several changes to one environment atomically.
     SecretTransact = 23 "secret.transact" Update SecretChange Allowed,
-    /// Watch for changes, without values.
+    /// Watch for changes. Named secrets need `read` instead; the first is recorded.
     SecretWatch = 24 "secret.watch" List Query Allowed Below,
     /// List environments.
     EnvironmentList = 40 "environment.list" nothing Query Allowed,

@@ -111,6 +111,8 @@ service! {
     streams {
         /// Changes under a prefix, as they happen.
         watch(WatchRequest) -> WatchEvent;
+        /// Changes of named secrets, for which `read` is enough.
+        watch_paths(WatchPathsRequest) -> WatchEvent;
     }
 }
 

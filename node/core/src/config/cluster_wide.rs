@@ -1,7 +1,7 @@
 //! The values of the common settings, in a form that another machine can use.
 
 use super::scope::{Scope, declared};
-use super::{Config, ConfigError};
+use super::{Config, ConfigError, LimitsConfig};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -58,6 +58,8 @@ impl CommonSettings {
                 items.sort();
                 items.join(",")
             }
+            // Earlier releases report this number when it is not set.
+            Value::Null if name == "limits.streams_per_principal" => LimitsConfig::STREAMS_DEFAULT.to_string(),
             Value::Null => String::new(),
             other => other.to_string(),
         };
@@ -188,7 +190,7 @@ mod tests {
 
     #[test]
     fn other_spellings_of_a_value_do_not_differ() {
-        let one = config(&["backup.to=/mnt/b/", "http.trusted_proxies=10.0.0.1,10.0.0.2"]);
+        let one = config(&["backup.to=/mnt/b/", "limits.streams_per_principal=64", "http.trusted_proxies=10.0.0.1,10.0.0.2"]);
         let other = config(&["backup.to=file:///mnt/b", "http.trusted_proxies=10.0.0.2,10.0.0.1"]);
         assert_eq!(one.common().differing(&other.common()), [""; 0]);
     }

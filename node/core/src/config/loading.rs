@@ -196,7 +196,7 @@ impl Config {
         if self.limits.connections_max == 0 {
             return wrong("limits.connections_max", "use at least 1");
         }
-        if self.limits.streams_per_principal == 0 {
+        if self.limits.streams_per_principal == Some(0) {
             return wrong("limits.streams_per_principal", "use at least 1");
         }
         self.storage.check()?;

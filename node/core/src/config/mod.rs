@@ -295,8 +295,15 @@ pub struct LimitsConfig {
     pub environment_requests_per_second: u32,
     /// Maximum number of open client connections. If the open-file limit is too low, the node accepts fewer and logs how many.
     pub connections_max: u32,
-    /// Maximum number of open streams per principal: watches, journal tails and streamed reads.
-    pub streams_per_principal: u32,
+    /// Maximum open watches, journal tails and streamed reads per principal. If unset: 64, plus 4,096 watches, where each 16 KiB of named
+    /// paths counts as another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub streams_per_principal: Option<u32>,
+}
+
+impl LimitsConfig {
+    /// The limit of streams other than watches, unless `streams_per_principal` is set.
+    pub const STREAMS_DEFAULT: u32 = 64;
 }
 
 impl Default for LimitsConfig {
@@ -306,7 +313,7 @@ impl Default for LimitsConfig {
             burst: 0,
             environment_requests_per_second: 0,
             connections_max: 10_000,
-            streams_per_principal: 64,
+            streams_per_principal: None,
         }
     }
 }

@@ -123,7 +123,7 @@ fn every_key() -> Table {
         scaling: ScalingConfig { join: Some(text()), token_file: Some(text().into()), ..ScalingConfig::default() },
         storage: StorageConfig { cache_bytes: Some(0), value_cache_bytes: Some(0), ..StorageConfig::default() },
         keys: KeysConfig::default(),
-        limits: LimitsConfig::default(),
+        limits: LimitsConfig { streams_per_principal: Some(LimitsConfig::STREAMS_DEFAULT), ..LimitsConfig::default() },
         login: LoginConfig::default(),
         outgoing: OutgoingConfig { ca: Some(text().into()), proxy: Some(text()), no_proxy: Some(text()) },
         backup: BackupConfig { to: Some(text()), continuous_every_ms: Some(0), ..BackupConfig::default() },

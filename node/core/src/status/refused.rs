@@ -63,6 +63,7 @@ codes! {
     FailedPrecondition = 9, failed_precondition;
     Aborted = 10, aborted;
     OutOfRange = 11, out_of_range;
+    Unimplemented = 12, unimplemented;
     Internal = 13, internal;
     Unavailable = 14, unavailable;
     DataLoss = 15, data_loss;

@@ -24,13 +24,12 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::Put { environment, path, patch: false, .. } => secret(Operation::SecretPut, environment, path),
         C::Put { environment, path, patch: true, .. } => secret(Operation::SecretPatch, environment, path),
         C::Read { environment, path, .. } => secret(Operation::SecretRead, environment, path),
-        C::ReadMany { environment, items } => {
-            (Operation::SecretRead, environment.to_string(), items.first().map(|(path, _)| path.to_string()).unwrap_or_default())
-        }
+        C::ReadMany { environment, items } => first(Operation::SecretRead, environment, items.first().map(|(path, _)| path)),
         C::SetMetadata { environment, path, .. } => secret(Operation::SecretSetMetadata, environment, path),
         C::List { environment, prefix } => (Operation::SecretList, environment.to_string(), prefix.clone()),
         C::Search { environment, prefix } => (Operation::SecretSearch, environment.to_string(), prefix.clone()),
         C::Watch { environment, prefix, .. } => (Operation::SecretWatch, environment.to_string(), prefix.clone()),
+        C::WatchPaths { environment, paths, .. } => first(Operation::SecretWatch, environment, paths.first()),
         C::History { environment, path } => secret(Operation::SecretHistory, environment, path),
         C::Rollback { environment, path, .. } => secret(Operation::SecretRollback, environment, path),
         C::Delete { environment, path, .. } => secret(Operation::SecretDelete, environment, path),
@@ -84,6 +83,11 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::Upkeep(upkeep) => describe_upkeep(upkeep),
         C::Vault { command, .. } | C::Attempt { command, .. } | C::Conditional { command, .. } => describe(command),
     }
+}
+
+/// A request about several secrets is described by the first.
+fn first(operation: Operation, environment: &EnvironmentName, path: Option<&SecretPath>) -> (Operation, String, String) {
+    (operation, environment.to_string(), path.map(ToString::to_string).unwrap_or_default())
 }
 
 fn describe_upkeep(upkeep: &Upkeep) -> (Operation, String, String) {

@@ -236,6 +236,7 @@ fn decide_first(desk: &Desk<'_>, command: Command) -> Decided {
         Command::List { environment, prefix } => desk.list(environment, prefix, Operation::SecretList),
         Command::Search { environment, prefix } => desk.list(environment, prefix, Operation::SecretSearch),
         Command::Watch { environment, prefix, .. } => desk.list(environment, prefix, Operation::SecretWatch),
+        Command::WatchPaths { environment, paths, prefix } => desk.watch_paths(environment, &paths, prefix),
         Command::ListEnvironments => desk.list_environments(),
         Command::CatchUp => desk.catch_up(),
         Command::CreateEnvironment { name, id, description, wrapped_key } => {
@@ -319,7 +320,9 @@ fn is_of_answer(command: &Command) -> bool {
 /// Whether it counts as a use of the token it is asked with: what a node asks for its own sake does not.
 pub(crate) fn is_a_use(command: &Command, answer: Option<&Rejection>) -> bool {
     let asked_again = matches!(answer, Some(Rejection::RulesMoved { .. }));
-    let is_granted = answer.is_none() && areas::acl::is_question(command);
+    // A cache reopens its watch after reading another secret, which would halve the reads that a token is good for.
+    let is_free = areas::acl::is_question(command) || matches!(command, Command::WatchPaths { prefix: None, .. });
+    let is_granted = answer.is_none() && is_free;
     !asked_again && !is_granted && !is_of_answer(command) && !matches!(command, Command::CatchUp)
 }
 
@@ -328,9 +331,10 @@ pub(crate) fn is_a_use(command: &Command, answer: Option<&Rejection>) -> bool {
 pub fn refusal(command: &Command, rejection: &Rejection) -> Event {
     let (operation, environment, subject) = describe_briefly(command);
     let (environment, subject) = match rejection {
-        // A request about several environments is recorded where it was denied.
+        // A request about several environments or paths is recorded where it was denied.
         Rejection::Denied { environment, subject, .. } | Rejection::Violation { environment, subject, .. }
-            if operation == Operation::PromotionPlan || matches!(command, Command::TransactMany { .. }) =>
+            if operation == Operation::PromotionPlan
+                || matches!(command, Command::TransactMany { .. } | Command::WatchPaths { .. }) =>
         {
             let cut = |text: &str, most| limits::cut(text.to_owned(), most);
             (cut(environment, limits::NAME_BYTES_MAX), cut(subject, limits::PATH_BYTES_MAX))

@@ -5,7 +5,7 @@ use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::members::READ_NODE_IDS;
-use crate::operation::Operation;
+use crate::operation::{FOLDERS_LEVEL, Operation};
 use crate::policy::{Capability, Verdict};
 use crate::rejection::Rejection;
 
@@ -23,6 +23,22 @@ impl Desk<'_> {
         self.state.environment(&environment)?;
         self.gate().check_unsealed(&environment, &prefix)?;
         Ok((vec![Event::Observed { operation, environment: Some(environment), subject: permit.subject }], Answer::Done))
+    }
+
+    /// A watch of named secrets, which need not exist. Only the first is recorded, because a cache names them all again for each new one.
+    pub(super) fn watch_paths(&self, environment: EnvironmentName, paths: &[SecretPath], prefix: Option<String>) -> Decided {
+        self.state.check_feature(FOLDERS_LEVEL, "watching named secrets")?;
+        let Some(first) = paths.first().filter(|_| paths.len() <= limits::WATCH_PATHS_MAX) else {
+            return Err(Rejection::invalid(format!("a watch can name 1 to {} secrets", limits::WATCH_PATHS_MAX)));
+        };
+        paths.iter().try_for_each(|path| self.permit(Capability::Read, &environment, path.clone()).map(drop))?;
+        self.state.environment(&environment)?;
+        let operation = Operation::SecretWatch;
+        let mut events = vec![Event::Observed { operation, environment: Some(environment.clone()), subject: first.to_string() }];
+        if let Some(prefix) = prefix {
+            events.extend(self.list(environment, prefix, operation)?.0);
+        }
+        Ok((events, Answer::Done))
     }
 
     /// Reading the journal. It is no path that is asked about, so whoever may `audit` some paths may not ask.

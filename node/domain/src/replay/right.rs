@@ -151,6 +151,7 @@ impl Asked {
             | Operation::LeaseRenew
             | Operation::LeaseRevoke
             | Operation::SshPasswordRevoke => Asked::Unknown,
+            Operation::SecretWatch if !is_folder(subject) => Asked::All(vec![right(&[Capability::Read])]),
             // A refused write does not say whether something stood there; a refused copy, move or transaction not what else it named.
             Operation::SecretPut => Asked::All(vec![right(&[Capability::Create, Capability::Update])]),
             Operation::SecretCopy | Operation::SecretMove | Operation::SecretTransact | Operation::PolicySimulate => {
@@ -169,6 +170,10 @@ impl Asked {
             },
         }
     }
+}
+
+fn is_folder(subject: &str) -> bool {
+    subject.is_empty() || subject.ends_with('/')
 }
 
 /// The path by which rules know what a record names.

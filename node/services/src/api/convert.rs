@@ -39,6 +39,16 @@ asked! {
     v1::FindNamesRequest: prefix,
 }
 
+impl Asked for v1::WatchPathsRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        self.paths.first().map_or("", String::as_str)
+    }
+}
+
 impl Asked for v1::TestManyRequest {
     fn environment(&self) -> &str {
         &self.environment

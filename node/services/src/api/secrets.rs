@@ -10,7 +10,7 @@ use node_core::status::{Code, Refused};
 use node_domain::areas::posture::ExpirySettings;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::operation::Operation;
+use node_domain::operation::{FOLDERS_LEVEL, Operation};
 use node_domain::policy::Capability;
 use node_domain::secret::{Secret, VersionState};
 use node_domain::state::Environment;
@@ -161,6 +161,7 @@ served! {
     streams {
         get_stream(Messages<v1::GetStreamRequest>) -> GetStreamStream = Reads;
         watch(v1::WatchRequest) -> WatchStream = watch::Events;
+        watch_paths(v1::WatchPathsRequest) -> WatchPathsStream = watch::Events;
     }
 }
 
@@ -338,13 +339,36 @@ impl SecretsService {
     async fn watch(&self, call: Call<v1::WatchRequest>) -> Reply<watch::Events> {
         let (caller, message) = self.0.receive(call, Operation::SecretWatch);
         let within = within(&message.environment, &message.prefix);
-        let open = self.0.streams.open(&self.0.view(), &caller);
+        let open = self.0.streams.open_watch(&self.0.view(), &caller, 0);
         let command = within.clone().and_then(|(environment, folder)| {
             let command = Command::Watch { environment, prefix: folder.into(), after: message.after_index };
             open.as_ref().map(|_| command).map_err(Clone::clone)
         });
         let done = self.0.submit(&caller, &message, command).await?;
-        watch::changes(self.0.clone(), caller, within?, (message.after_index, done.index), open?)
+        let (environment, folder) = within?;
+        let scope = watch::Scope { environment, folder: Some(folder), paths: BTreeSet::new() };
+        watch::changes(self.0.clone(), caller, scope, (message.after_index, done.index), open?)
+    }
+
+    async fn watch_paths(&self, call: Call<v1::WatchPathsRequest>) -> Reply<watch::Events> {
+        let (caller, message) = self.0.receive(call, Operation::SecretWatch);
+        self.0.await_system_key(&caller).await?;
+        // The leader may not know the command. Clients fall back as they do with an older node.
+        if self.0.view().state.members().level() < FOLDERS_LEVEL {
+            return Err(Refused::unimplemented("named secrets can be watched once every node runs this release"));
+        }
+        let opened = watch::Scope::parse(&message).and_then(|scope| {
+            let open = self.0.streams.open_watch(&self.0.view(), &caller, scope.bytes())?;
+            Ok((scope, open))
+        });
+        let command = opened.as_ref().map_err(Clone::clone).map(|(scope, _)| Command::WatchPaths {
+            environment: scope.environment.clone(),
+            paths: scope.paths.iter().cloned().collect(),
+            prefix: scope.folder.clone().map(String::from),
+        });
+        let done = self.0.submit(&caller, &message, command).await?;
+        let (scope, open) = opened?;
+        watch::changes(self.0.clone(), caller, scope, (message.after_index, done.index), open)
     }
 }
 

@@ -5,12 +5,13 @@ use crate::request::streams::OpenStream;
 use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
 use node_core::status::Refused;
-use node_domain::Event;
 use node_domain::areas::AreaEvent;
 use node_domain::folder::Folder;
-use node_domain::ids::EnvironmentName;
-use node_domain::policy::Asking;
+use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::operation::FOLDERS_LEVEL;
+use node_domain::policy::{Asking, Capability};
 use node_domain::state::Sight;
+use node_domain::{Event, Rejection};
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
@@ -25,19 +26,42 @@ use tokio_stream::wrappers::ReceiverStream;
 pub(crate) type Events = ReceiverStream<Reply<v1::WatchEvent>>;
 
 /// Events that wait for a slow watcher; the journal keeps the others.
-const QUEUE_MAX: usize = 256;
+const QUEUE_MAX: usize = 32;
 /// Records read from the journal at once.
 pub(crate) const READ_RECORDS: usize = 1024;
 /// Bytes read from the journal at once, at least one record.
 pub(crate) const READ_BYTES: usize = 4 << 20;
 /// A watch says this often how far it has come, however much happens elsewhere.
 const PROGRESS: Duration = Duration::from_secs(10);
+/// The memory of a path besides its text.
+const PATH_OVERHEAD_BYTES: usize = 64;
+
+/// What a watch reports: what the caller may list in `folder`, and `paths`, all of which they must be allowed to read.
+pub(crate) struct Scope {
+    pub(crate) environment: EnvironmentName,
+    pub(crate) folder: Option<Folder>,
+    pub(crate) paths: BTreeSet<SecretPath>,
+}
+
+impl Scope {
+    pub(crate) fn parse(message: &v1::WatchPathsRequest) -> Result<Scope, Rejection> {
+        Ok(Scope {
+            environment: EnvironmentName::parse(&message.environment)?,
+            folder: message.prefix.as_deref().map(Folder::parse).transpose()?,
+            paths: message.paths.iter().map(|path| convert::path(path)).collect::<Result<_, Rejection>>()?,
+        })
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.paths.iter().map(|path| path.as_str().len() + PATH_OVERHEAD_BYTES).sum()
+    }
+}
 
 /// Follows the journal after the record that is asked for, or where none is, after the watch's own.
 pub(crate) fn changes(
     door: Arc<ServiceContext>,
     caller: Caller,
-    (environment, folder): (EnvironmentName, Folder),
+    scope: Scope,
     (asked, own): (u64, u64),
     open: OpenStream,
 ) -> Reply<Events> {
@@ -54,7 +78,7 @@ pub(crate) fn changes(
         let _ = sender.try_send(Ok(progress(after)));
     }
     tokio::spawn(async move {
-        let watch = Watch { door, caller, environment, folder, sender, _open: open };
+        let watch = Watch { door, caller, scope, sender, _open: open };
         if let Err(refused) = watch.run(after).await {
             let _ = watch.sender.send(Err(refused)).await;
         }
@@ -69,8 +93,7 @@ fn progress(index: u64) -> v1::WatchEvent {
 struct Watch {
     door: Arc<ServiceContext>,
     caller: Caller,
-    environment: EnvironmentName,
-    folder: Folder,
+    scope: Scope,
     sender: mpsc::Sender<Reply<v1::WatchEvent>>,
     /// Counted for as long as it lives.
     _open: OpenStream,
@@ -96,16 +119,21 @@ impl Watch {
             while is_behind {
                 let recent = feed.borrow_and_update().since(cursor);
                 is_behind = recent.is_none();
+                let mut turn = None;
                 let (records, next) = if let Some(recent) = recent {
                     recent
                 } else {
+                    turn = self.door.streams.journal_reads.acquire().await.ok();
                     let records = self.door.read_journal(cursor + 1, READ_RECORDS).await?;
                     let Some(last) = records.last().map(|last| last.seq) else { break };
                     (records, last)
                 };
                 cursor = next;
                 has_missed_change |= records.iter().take_while(|record| record.seq <= began).any(changes_permissions);
-                for event in self.shown(&records)? {
+                let events = self.shown(&records)?;
+                // A slow watcher must hold neither.
+                drop((records, turn));
+                for event in events {
                     if self.sender.send(Ok(event)).await.is_err() {
                         return Ok(());
                     }
@@ -113,7 +141,7 @@ impl Watch {
             }
             let before = std::mem::replace(&mut access, self.read_access());
             if std::mem::take(&mut has_missed_change) || before != access {
-                self.sight(&self.door.view())?;
+                self.check_access()?;
                 if self.sender.send(Ok(v1::WatchEvent { access_changed: true, ..progress(cursor) })).await.is_err() {
                     return Ok(());
                 }
@@ -131,11 +159,30 @@ impl Watch {
                 () = self.sender.closed() => return Ok(()),
                 () = self.door.gate.clone().closed() => return Err(self.door.gate.elsewhere()),
                 () = &mut next_progress => {
-                    self.sight(&self.door.view())?;
+                    self.check_quorum().await?;
+                    self.check_access()?;
                     is_progress_due = true;
                     next_progress.set(tokio::time::sleep(PROGRESS));
                 }
             }
+        }
+    }
+
+    /// A node that is cut off would miss changes, and its heartbeats would keep cached values alive.
+    async fn check_quorum(&self) -> Result<(), Refused> {
+        // An older leader cannot be asked. Clients rely only on watches of named secrets, which need this level.
+        if self.door.view().state.members().level() < FOLDERS_LEVEL {
+            return Ok(());
+        }
+        let conduit = &self.door.conduit;
+        let is_current = tokio::select! {
+            is_current = self.door.streams.quorum.passes(move || conduit.is_current()) => is_current,
+            () = self.door.gate.clone().closed() => return Err(self.door.gate.elsewhere()),
+        };
+        if is_current {
+            Ok(())
+        } else {
+            Err(Refused::unavailable("no majority confirms that this node is up to date: watch on another node"))
         }
     }
 
@@ -144,7 +191,7 @@ impl Watch {
         let asking = self.caller.asking(&view, self.caller.token(&view).ok()?);
         // Conditions also lapse while no request advances the time of the log.
         let times = self.door.authn.clock.times(&view.state);
-        view.state.read_access(&Asking { now: times.log, clock: times.clock, ..asking }, &self.environment)
+        view.state.read_access(&Asking { now: times.log, clock: times.clock, ..asking }, &self.scope.environment)
     }
 
     /// The announcements and cancellations of maintenance that are not in `announced` yet. A watcher whose access has ended gets none.
@@ -159,38 +206,73 @@ impl Watch {
 
     /// What the watcher may see. A token that was revoked, or a right that was taken away, ends the watch.
     fn sight<'a>(&'a self, view: &'a View) -> Result<Sight<'a>, Refused> {
-        let sight = self.caller.token(view).and_then(|token| {
-            let asking = self.caller.asking(view, token);
-            view.state.authorize_listing(&asking, &self.environment, self.folder.clone().into())?;
-            view.state.check_open_at(&self.environment, self.folder.as_str())?;
-            Ok(view.state.sight(&asking, &self.environment))
-        });
-        sight.map_err(Refused::from)
+        let Scope { environment, folder, paths } = &self.scope;
+        let asking = self.caller.asking(view, self.caller.token(view)?);
+        if let Some(folder) = folder {
+            view.state.authorize_listing(&asking, environment, folder.clone().into())?;
+            view.state.check_open_at(environment, folder.as_str())?;
+        }
+        // This runs for every write in the cluster, and one path is enough to notice a suspension or a seal.
+        if let Some(first) = paths.first() {
+            self.check_readable(view, first.as_str())?;
+        }
+        Ok(view.state.sight(&asking, environment))
+    }
+
+    fn check_access(&self) -> Result<(), Refused> {
+        let view = self.door.view();
+        self.sight(&view)?;
+        self.scope.paths.iter().try_for_each(|path| self.check_readable(&view, path.as_str()))
+    }
+
+    fn check_readable(&self, view: &View, path: &str) -> Result<(), Refused> {
+        let asking = self.caller.asking(view, self.caller.token(view)?);
+        view.state.authorize(&asking, Capability::Read, Some(&self.scope.environment), path)?;
+        Ok(view.state.check_open_at(&self.scope.environment, path)?)
     }
 
     /// The changes among `records` that the watcher asked for and may see by the rules of now.
     fn shown(&self, records: &[StoredRecord]) -> Result<Vec<v1::WatchEvent>, Refused> {
         let view = self.door.view();
-        let sight = self.sight(&view)?;
-        records.iter().filter_map(|record| self.event(record, &sight).transpose()).collect()
+        let (sight, mut events) = (self.sight(&view)?, Vec::new());
+        for record in records {
+            events.extend(self.events(record, &view, &sight)?);
+        }
+        Ok(events)
     }
 
-    fn event(&self, record: &StoredRecord, sight: &Sight<'_>) -> Result<Option<v1::WatchEvent>, Refused> {
+    fn events(&self, record: &StoredRecord, view: &View, sight: &Sight<'_>) -> Result<Vec<v1::WatchEvent>, Refused> {
         let leaf = Leaf::decode(&record.leaf).map_err(|error| Refused::fault("read the journal", &error))?;
-        if leaf.environment != self.environment.as_str() {
-            return Ok(None);
+        if leaf.environment != self.scope.environment.as_str() {
+            return Ok(Vec::new());
         }
         let event: Event = codec::decode(Kind::Event, leaf.detail).map_err(|error| Refused::fault("read the journal", &error))?;
-        let Some((change, versions)) = change(&event) else { return Ok(None) };
+        let Some((change, versions)) = change(&event) else { return Ok(Vec::new()) };
         let moved_to = match &event {
             Event::SecretMoved { to, .. } | Event::SecretRenamed { to, .. } => Some(to.as_str()),
             _ => None,
         };
-        let is_seen = |path: &&str| self.folder.holds(path) && sight.shows(path);
-        // A move is seen where it arrived, or else where it left; the other end may be out of sight.
-        let Some(path) = moved_to.filter(is_seen).or(Some(leaf.subject).filter(is_seen)) else { return Ok(None) };
-        let (stamp_ms, path) = (leaf.stamp_us / 1000, path.to_owned());
-        Ok(Some(v1::WatchEvent { index: record.seq, stamp_ms, path, change: change.into(), versions, ..Default::default() }))
+        let is_seen = |path: &&str| self.scope.folder.as_ref().is_some_and(|folder| folder.holds(path)) && sight.shows(path);
+        // In a folder, a move is seen where it arrived, or else where it left; the other end may be out of sight.
+        let listed = moved_to.filter(is_seen).or(Some(leaf.subject).filter(is_seen));
+        let mut events = Vec::new();
+        for path in std::iter::once(leaf.subject).chain(moved_to) {
+            if self.scope.paths.contains(path) {
+                self.check_readable(view, path)?;
+            } else if listed != Some(path) {
+                continue;
+            }
+            let (stamp_ms, path, versions) = (leaf.stamp_us / 1000, path.to_owned(), versions.clone());
+            events.push(v1::WatchEvent {
+                index: record.seq,
+                stamp_ms,
+                path,
+                change: change.into(),
+                versions,
+                ..Default::default()
+            });
+        }
+        Ok(events)
     }
 }
 

@@ -242,7 +242,7 @@ mod tests {
         impl Asked for Question {}
         let Standing { state, chain } = Standing::before_everything(State::empty([1; 16]));
         let view = View { state, chain };
-        let limits = LimitsConfig { requests_per_second: 1, streams_per_principal: 1, ..LimitsConfig::default() };
+        let limits = LimitsConfig { requests_per_second: 1, streams_per_principal: Some(1), ..LimitsConfig::default() };
         let (throttle, streams) = (Throttle::new(&limits), Streams::new(&limits));
         let [one, other, elsewhere] = ["2001:db8:0:7::1", "2001:db8:0:7::2", "2001:db8:0:8::1"].map(stranger);
         assert!(throttle.check(&view, &one, &Question).is_ok());

@@ -11,6 +11,7 @@ mod fingerprint;
 pub mod grpc;
 pub mod json_limits;
 mod operation_metrics;
+mod quorum_check;
 pub mod refusals;
 mod retries;
 pub mod streams;

@@ -4,6 +4,7 @@
 
 use crate::request::Caller;
 use crate::request::change_feed::ChangeFeed;
+use crate::request::quorum_check::QuorumCheck;
 use crate::request::throttle::Whose;
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
@@ -11,25 +12,50 @@ use node_domain::Rejection;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
+use tokio::sync::Semaphore;
+
+/// Watches of one principal, unless a limit is set: enough for 500 replicas with 8 worker processes each.
+const WATCHES_DEFAULT: usize = 4096;
+/// A watch counts once more for so many bytes of paths, so those of one principal take 64 MiB at most.
+const WATCH_BYTES: usize = 16 << 10;
+/// Watches that read the journal at once. Each holds a block of it meanwhile.
+const JOURNAL_READS_MAX: usize = 8;
 
 /// The open streams of one node, by whose they are.
 #[derive(Clone)]
 pub struct Streams {
     /// What all watches follow.
     pub(crate) feed: ChangeFeed,
-    most: u32,
-    open: Arc<Mutex<HashMap<Whose, u32>>>,
+    pub(crate) quorum: QuorumCheck,
+    pub(crate) journal_reads: Arc<Semaphore>,
+    common: Budget,
+    /// `None` if the operator has set one limit for all streams.
+    watches: Option<Budget>,
 }
 
 /// One open stream; it is counted until this is dropped.
 pub struct OpenStream {
     whose: Whose,
-    open: Arc<Mutex<HashMap<Whose, u32>>>,
+    weight: usize,
+    budget: Budget,
+}
+
+#[derive(Clone)]
+struct Budget {
+    most: usize,
+    open: Arc<Mutex<HashMap<Whose, usize>>>,
 }
 
 impl Streams {
     pub fn new(limits: &LimitsConfig) -> Streams {
-        Streams { feed: ChangeFeed::default(), most: limits.streams_per_principal, open: Arc::default() }
+        let budget = |most: usize| Budget { most, open: Arc::default() };
+        Streams {
+            feed: ChangeFeed::default(),
+            quorum: QuorumCheck::default(),
+            journal_reads: Arc::new(Semaphore::new(JOURNAL_READS_MAX)),
+            common: budget(limits.streams_per_principal.unwrap_or(LimitsConfig::STREAMS_DEFAULT) as usize),
+            watches: limits.streams_per_principal.is_none().then(|| budget(WATCHES_DEFAULT)),
+        }
     }
 
     /// Counts one more stream of the caller, or refuses it.
@@ -37,10 +63,28 @@ impl Streams {
         self.open_of(Whose::of(view, caller))
     }
 
+    /// The same for a watch whose paths take so many bytes of memory.
+    pub(crate) fn open_watch(&self, view: &View, caller: &Caller, bytes: usize) -> Result<OpenStream, Rejection> {
+        self.open_watch_of(Whose::of(view, caller), bytes)
+    }
+
     fn open_of(&self, whose: Whose) -> Result<OpenStream, Rejection> {
+        self.common.take(whose, 1)
+    }
+
+    fn open_watch_of(&self, whose: Whose, bytes: usize) -> Result<OpenStream, Rejection> {
+        match &self.watches {
+            Some(watches) => watches.take(whose, 1 + bytes / WATCH_BYTES),
+            None => self.open_of(whose),
+        }
+    }
+}
+
+impl Budget {
+    fn take(&self, whose: Whose, weight: usize) -> Result<OpenStream, Rejection> {
         let mut open = self.open.lock();
         let count = open.get(&whose).copied().unwrap_or(0);
-        if count >= self.most {
+        if count + weight > self.most {
             metrics::counter!("holdfast_streams_refused_total").increment(1);
             return Err(Rejection::Limit(format!(
                 "{} has {count} open streams on this node already: close one, use another node, or raise \
@@ -48,18 +92,18 @@ impl Streams {
                 whose.name()
             )));
         }
-        open.insert(whose.clone(), count + 1);
+        open.insert(whose.clone(), count + weight);
         drop(open);
-        Ok(OpenStream { whose, open: self.open.clone() })
+        Ok(OpenStream { whose, weight, budget: self.clone() })
     }
 }
 
 impl Drop for OpenStream {
     fn drop(&mut self) {
-        let mut open = self.open.lock();
+        let mut open = self.budget.open.lock();
         // Nothing is kept of who has no stream: names and addresses come and go.
         match open.get_mut(&self.whose) {
-            Some(count) if *count > 1 => *count -= 1,
+            Some(count) if *count > self.weight => *count -= self.weight,
             _ => drop(open.remove(&self.whose)),
         }
     }
@@ -76,7 +120,7 @@ mod tests {
 
     #[test]
     fn a_principal_has_so_many_streams_and_room_again_when_one_ends() {
-        let streams = Streams::new(&LimitsConfig { streams_per_principal: 2, ..LimitsConfig::default() });
+        let streams = Streams::new(&LimitsConfig { streams_per_principal: Some(2), ..LimitsConfig::default() });
         let first = streams.open_of(principal("ana")).ok().unwrap();
         let _second = streams.open_of(principal("ana")).ok().unwrap();
         let refused = streams.open_of(principal("ana")).err().unwrap();
@@ -87,9 +131,21 @@ mod tests {
     }
 
     #[test]
+    fn watches_have_their_own_budget_by_size_unless_a_limit_is_set() {
+        for (streams_per_principal, bytes, most) in [(None, 3000, 4096), (None, 120_000, 512), (Some(64), 120_000, 64)] {
+            let streams = Streams::new(&LimitsConfig { streams_per_principal, ..LimitsConfig::default() });
+            let mut open: Vec<_> = std::iter::from_fn(|| streams.open_watch_of(principal("ana"), bytes).ok()).collect();
+            assert_eq!(open.len(), most);
+            assert_eq!(streams.open_of(principal("ana")).is_ok(), streams_per_principal.is_none());
+            open.pop();
+            assert!(streams.open_watch_of(principal("ana"), bytes).is_ok());
+        }
+    }
+
+    #[test]
     fn nothing_is_kept_of_who_has_no_stream() {
         let streams = Streams::new(&LimitsConfig::default());
         drop((streams.open_of(principal("ana")).ok(), streams.open_of(Whose::Network(None)).ok()));
-        assert!(streams.open.lock().is_empty());
+        assert!(streams.common.open.lock().is_empty());
     }
 }

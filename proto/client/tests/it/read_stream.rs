@@ -22,12 +22,17 @@ macro_rules! refused {
         impl Secrets for Backwards {
             type GetStreamStream = Outbound<v1::GetStreamResponse>;
             type WatchStream = Outbound<v1::WatchEvent>;
+            type WatchPathsStream = Outbound<v1::WatchEvent>;
 
             async fn get_stream(
                 &self,
                 request: Request<Streaming<v1::GetStreamRequest>>,
             ) -> Result<Response<Self::GetStreamStream>, Status> {
                 Ok(Response::new(backwards(request.into_inner())))
+            }
+
+            async fn watch_paths(&self, _: Request<v1::WatchPathsRequest>) -> Result<Response<Self::WatchPathsStream>, Status> {
+                Err(Status::unimplemented("this node only reads"))
             }
 
             async fn watch(&self, _: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {

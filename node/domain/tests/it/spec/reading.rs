@@ -1,6 +1,7 @@
 //! Read, read many, list, search, watch, history: each look leaves a record of its own.
 
 use super::*;
+use node_domain::Command;
 use node_domain::folder::Folder;
 use node_domain::limits;
 use node_domain::policy::{Asking, Capability};
@@ -102,6 +103,25 @@ fn a_listing_a_search_and_a_watch_leave_one_record_with_their_prefix() {
         .recording(["secret.search production db/x done"])
         .when("ana", watch("db/"))
         .recording(["secret.watch production db/ done"]);
+}
+
+#[test]
+fn a_watch_of_named_secrets_needs_read_on_each_and_list_only_on_its_folder() {
+    let named = |names: [&'static str; 2], prefix: Option<&'static str>| -> Request {
+        let (environment, paths) = (environment(super::world::HOME), Vec::from(names.map(path)));
+        Box::new(move |_| Command::WatchPaths { environment, paths, prefix: prefix.map(str::to_owned) })
+    };
+    given([
+        members::all_understand(node_domain::operation::FOLDERS_LEVEL),
+        granted("ana", "read", "db/*"),
+        granted("ana", "list", "web/*"),
+    ])
+    .when("ana", named(["db/a", "web/a"], None))
+    .then_denies("ana may not read web/a in production: no rule allows it")
+    .when("ana", named(["db/a", "db/b"], Some("db/")))
+    .then_denies("ana may not list db/ in production: no rule allows it")
+    .when("ana", named(["db/a", "db/b"], Some("web/")))
+    .recording(["secret.watch production db/a done", "secret.watch production web/ done"]);
 }
 
 #[test]

@@ -82,6 +82,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     get("/environments/{environment}/search", "Secrets.Search"),
     post("/environments/{environment}/find-names", "Secrets.FindNames"),
     get("/environments/{environment}/watch", "Secrets.Watch"),
+    post("/environments/{environment}/watch", "Secrets.WatchPaths"),
     get("/environments/{environment}/history/{*path}", "Secrets.History"),
     get("/environments/{environment}/readers/{*path}", "Audit.Readers"),
     put_field("/environments/{environment}/metadata/{*path}", "Secrets.SetMetadata", "metadata"),
