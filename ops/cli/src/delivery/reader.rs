@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::future::join_all;
 use proto_client::{Client, Values, v1};
 use tokio::sync::OnceCell;
+use tonic::Code;
 use zeroize::Zeroizing;
 
 use super::{
@@ -161,7 +162,13 @@ impl Reader {
                     let entry = Entry { plain: Plain::from(found.value), version, read_at_ms: time::now_ms(), expires_at_ms };
                     self.snapshot.secrets.insert(id.clone(), entry);
                 }
-                Err(refusal) => drop(self.refusals.insert(id.clone(), refusal)),
+                Err(refusal) => {
+                    // No change of the secret helps, and naming it would get the watch of all others refused.
+                    if matches!(Code::from(refusal.code), Code::PermissionDenied | Code::InvalidArgument) {
+                        self.interest.secrets.remove(id);
+                    }
+                    self.refusals.insert(id.clone(), refusal);
+                }
             }
         }
     }

@@ -69,7 +69,7 @@ impl Snapshot {
     }
 }
 
-/// What was asked for, including what was refused or missing.
+/// What was asked for, including what was missing, but no secret that was denied.
 #[derive(Default)]
 pub(crate) struct Interest {
     pub(crate) folders: BTreeSet<Folder>,
