@@ -138,8 +138,20 @@ class Watching(Case):
         self.expect("log", "stubborn two")
         self.expect("log", "hangup one")
 
-    def test_a_token_that_would_see_no_change_is_refused_at_the_start(self):
+    def test_read_is_enough_to_follow_a_named_secret_also_beside_a_folder(self):
         self.put("key", "one")
+        self.put("folder/more", "a")
         self.write("a.env", "KEY=holdfast:///$APP/key")
-        token = self.token("development:$APP/key:read", "development:$APP/other:list")
-        self.fails(4, "needs `list`", "holdfast run --env-file a.env --watch -- true", HOLDFAST_TOKEN=token)
+        token = self.token("development:$APP/key:read", "development:$APP/folder/*:read,list")
+        program = "sh -c 'echo $0 $KEY $MORE; while [ -d $HOME ] && kill -0 $PPID; do sleep 0.1; done'"
+        self.spawn(f"holdfast run --env-file a.env --watch -- {program} alone", HOLDFAST_TOKEN=token)
+        self.spawn(f"holdfast run --env-file a.env --prefix $APP/folder --watch -- {program} both", HOLDFAST_TOKEN=token)
+        self.spawn("holdfast watch --secret $APP/key --after-seq 1", HOLDFAST_TOKEN=token)
+        self.expect("log", "alone one")
+        self.expect("log", "both one a")
+        self.put("key", "two")
+        for line in ["alone two", "both two a", f"{self.app}/key v2"]:
+            self.expect("log", line)
+        self.put("folder/more", "b")
+        self.expect("log", "both two b")
+        self.fails(4, "may not read", "holdfast watch --secret $APP/key --secret $APP/other", HOLDFAST_TOKEN=token)

@@ -1,7 +1,7 @@
 //! `holdfast watch`.
 
 use clap::Args;
-use proto_client::v1;
+use proto_client::{Answers, Client, ClientError, v1};
 use serde_json::json;
 
 use crate::{
@@ -20,7 +20,10 @@ use crate::{
 pub(crate) struct Watch {
     /// Watch only this folder (default: the project or environment).
     prefix: Option<String>,
-    /// Start with the changes after this record, then show new ones.
+    /// Watch these secrets instead; `read` is enough.
+    #[arg(long, value_name = "PATH", conflicts_with = "prefix")]
+    secret: Vec<String>,
+    /// Start with the changes after this record.
     #[arg(long, value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
     after: u64,
 }
@@ -29,13 +32,25 @@ impl Watch {
     /// Follows the changes, whichever nodes are restarted meanwhile.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = match &self.prefix {
+        let (environment, path) = match self.prefix.as_ref().or(self.secret.first()) {
             Some(text) => located(session, &client, text).await?,
             None => (session.environment()?, session.project_folder()?.unwrap_or_default()),
         };
-        let (prefix, mut after_index) = (folder(&path), self.after);
-        let request = |after_index| v1::WatchRequest { environment: environment.clone(), prefix: prefix.clone(), after_index };
-        let opened = client.secrets().watch(request(after_index)).await;
+        let mut paths = Vec::new();
+        for text in &self.secret {
+            let (named, secret) = located(session, &client, text).await?;
+            if named != environment {
+                let why = format!("the first secret is in {environment}");
+                return Err(Failure::usage(
+                    format!("cannot watch {secret} in {named}"),
+                    why,
+                    "run one watch for each environment",
+                ));
+            }
+            paths.push(secret);
+        }
+        let (target, mut after_index) = (Target { environment, prefix: folder(&path), paths }, self.after);
+        let opened = target.open(&client, after_index).await;
         let mut events = opened.doing(|| format!("watch {path}"))?;
         loop {
             let show_next = |event: v1::WatchEvent| {
@@ -45,10 +60,30 @@ impl Watch {
             let broke = until_broken(&mut events, "continue watching", show_next).await?;
             let from = if after_index == 0 { "from now on".to_owned() } else { format!("after record {after_index}") };
             session.out.note(&format!("continuing {from} on another node: {broke}"));
-            let again = async |after: u64| client.secrets().watch(request(after)).await;
+            let again = async |after: u64| target.open(&client, after).await;
             let opened = resume(events.timeline(), &mut after_index, &session.out, again).await;
             events = opened.doing(|| format!("continue watching {path}"))?;
         }
+    }
+}
+
+/// The secrets `paths`, or without any, the folder `prefix`.
+struct Target {
+    environment: String,
+    prefix: String,
+    paths: Vec<String>,
+}
+
+impl Target {
+    async fn open(&self, client: &Client, after_index: u64) -> Result<Answers<v1::WatchEvent>, ClientError> {
+        let environment = self.environment.clone();
+        if self.paths.is_empty() {
+            return client.secrets().watch(v1::WatchRequest { environment, prefix: self.prefix.clone(), after_index }).await;
+        }
+        client
+            .secrets()
+            .watch_paths(v1::WatchPathsRequest { environment, paths: self.paths.clone(), after_index, prefix: None })
+            .await
     }
 }
 

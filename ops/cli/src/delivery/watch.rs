@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures::{StreamExt, future};
-use proto_client::{Client, ClientError, Timeline, v1};
+use proto_client::{Answers, Client, ClientError, Timeline, v1};
 use proto_time::Backoff;
 use tokio::time::sleep;
 use tonic::Code;
@@ -18,11 +18,15 @@ use crate::{
 const DEBOUNCE: Duration = Duration::from_millis(100);
 /// With jitter, so that a fleet does not retry in step.
 pub(crate) const RETRY: Backoff = Backoff::from_millis(500, 60_000).with_jitter(|| uuid::Uuid::new_v4().as_bytes()[0]);
+/// The most secrets that the server lets one watch name.
+const PATHS_MAX: usize = 1000;
+
+type Opened = Result<Answers<v1::WatchEvent>, ClientError>;
 
 /// Says when to read again.
 pub(crate) struct Watcher {
     backoff: Backoff,
-    /// Secrets that the token is known to see in a watch.
+    /// Secrets that the token is known to see in the watch of a folder.
     visible: BTreeSet<SecretId>,
     /// That of the last stream. What was read before a stream shows another one may be from a replaced timeline.
     timeline: Option<Timeline>,
@@ -54,22 +58,14 @@ impl Watcher {
         if has_failed {
             // Not every cure shows in a watch: a corrected policy does not.
             let retry = tokio::time::Instant::now() + self.backoff.next_delay();
-            match tokio::time::timeout_at(retry, changed(client, interest, &mut self.timeline)).await {
+            match tokio::time::timeout_at(retry, self.changed(client, interest, true)).await {
                 Ok(Err(failure)) if failure.exit == Exit::NotAuthenticated => return Err(failure),
                 Ok(Err(_)) => tokio::time::sleep_until(retry).await,
                 _ => {}
             }
             return Ok(());
         }
-        let watched = match self.check(client, interest).await {
-            Ok(()) => {
-                self.backoff = RETRY;
-                tokio::time::timeout(until_expiry(interest), changed(client, interest, &mut self.timeline))
-                    .await
-                    .unwrap_or(Ok(()))
-            }
-            refused => refused,
-        };
+        let watched = tokio::time::timeout(until_expiry(interest), self.changed(client, interest, false)).await.unwrap_or(Ok(()));
         match watched {
             Err(failure) if failure.exit != Exit::NotAuthenticated => {
                 let pause = if failure.exit == Exit::Unavailable { self.backoff.next_delay() } else { RETRY.max() };
@@ -81,16 +77,60 @@ impl Watcher {
         }
     }
 
-    /// Refuses a secret whose changes the token would not see: a watch shows only the paths that it may list.
+    /// Refuses a secret whose changes the token would not see.
     pub(crate) async fn check(&mut self, client: &Client, interest: &Interest) -> Result<(), Failure> {
-        for id in &interest.secrets {
-            if self.visible.contains(id) || interest.folders.iter().any(|folder| folder.contains(&id.environment, &id.path)) {
+        for environment in interest.first_index.keys() {
+            if watch_paths(client, interest, environment, 0).await.is_none() {
+                self.check_listable(client, interest, environment).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Follows one stream for each environment.
+    async fn changed(&mut self, client: &Client, interest: &Interest, has_failed: bool) -> Result<(), Failure> {
+        let mut streams = Vec::new();
+        for (environment, index) in &interest.first_index {
+            let opened = watch_paths(client, interest, environment, *index).await;
+            if opened.is_none() && !has_failed {
+                self.check_listable(client, interest, environment).await?;
+            }
+            streams.push(Box::pin(changed_in(client, interest, (environment.as_str(), *index), opened, self.timeline)));
+        }
+        if !has_failed {
+            self.backoff = RETRY;
+        }
+        if streams.is_empty() {
+            return future::pending().await;
+        }
+        let ended = future::select_all(streams).await.0;
+        match ended {
+            Ok(found) => {
+                self.timeline = found;
+                sleep(DEBOUNCE).await;
+            }
+            Err(error)
+                if matches!(error.code, Code::Unavailable | Code::DeadlineExceeded | Code::OutOfRange | Code::Cancelled) =>
+            {
+                // Reading again, instead of resuming at an index, is also right after a restore, when indexes go back.
+                sleep(RETRY.delay(0)).await;
+            }
+            Err(error) => return Err(Failure::of_call("watch for changes", &error)),
+        }
+        Ok(())
+    }
+
+    /// The watch of a folder shows only the paths that the token may list.
+    async fn check_listable(&mut self, client: &Client, interest: &Interest, environment: &str) -> Result<(), Failure> {
+        for id in outside_folders(interest, environment) {
+            if self.visible.contains(id) {
                 continue;
             }
             let request = v1::HistoryRequest { environment: id.environment.clone(), path: id.path.clone() };
             match client.secrets().history(request).await.doing(|| format!("watch {}", id.path)) {
                 Err(failure) if failure.exit == Exit::Denied => {
-                    return Err(failure.next("watching needs `list` on the path, besides `read`"));
+                    return Err(failure
+                        .next("with an older server or over 1,000 secrets, watching needs `list` on the path, besides `read`"));
                 }
                 // An optional secret need not exist.
                 Err(failure) if failure.exit != Exit::NotFound => return Err(failure),
@@ -106,45 +146,55 @@ fn until_expiry(interest: &Interest) -> Duration {
     interest.first_expiry_ms.map_or(Duration::MAX, |at_ms| Duration::from_millis(at_ms.abs_diff(time::now_ms())) + DEBOUNCE)
 }
 
-/// Follows one stream for each environment.
-async fn changed(client: &Client, interest: &Interest, timeline: &mut Option<Timeline>) -> Result<(), Failure> {
-    if interest.first_index.is_empty() {
-        return future::pending().await;
-    }
-    let expected = *timeline;
-    let streams = interest.first_index.iter().map(|(name, index)| Box::pin(changed_in(client, interest, name, *index, expected)));
-    match future::select_all(streams).await.0 {
-        Ok(found) => {
-            *timeline = found;
-            sleep(DEBOUNCE).await;
-        }
-        Err(error) if matches!(error.code, Code::Unavailable | Code::DeadlineExceeded | Code::OutOfRange | Code::Cancelled) => {
-            // Reading again, instead of resuming at an index, is also right after a restore, when indexes go back.
-            sleep(RETRY.delay(0)).await;
-        }
-        Err(error) => return Err(Failure::of_call("watch for changes", &error)),
-    }
-    Ok(())
+/// The secrets that are in no folder that was listed.
+fn outside_folders<'a>(interest: &'a Interest, environment: &str) -> Vec<&'a SecretId> {
+    let is_listed = |id: &SecretId| interest.folders.iter().any(|folder| folder.contains(environment, &id.path));
+    interest.secrets.iter().filter(|id| id.environment == environment && !is_listed(id)).collect()
 }
 
-/// Returns the stream's timeline, at once if it is not the `expected` one.
+/// Watches those secrets by name, for which `read` is enough, and the folders with them. `None` if only a folder can be watched.
+async fn watch_paths(client: &Client, interest: &Interest, environment: &str, after_index: u64) -> Option<Opened> {
+    let paths: Vec<String> = outside_folders(interest, environment).iter().map(|id| id.path.clone()).collect();
+    if paths.is_empty() || paths.len() > PATHS_MAX {
+        return None;
+    }
+    let folders: Vec<&str> =
+        interest.folders.iter().filter(|folder| folder.environment == environment).map(|folder| folder.prefix.as_str()).collect();
+    let prefix = (!folders.is_empty()).then(|| common_folder(folders.iter().copied()).to_owned());
+    let request = v1::WatchPathsRequest { environment: environment.to_owned(), paths, after_index, prefix };
+    match client.secrets().watch_paths(request).await {
+        // One denied part refuses the whole request, while the watch of a wider folder only leaves it out.
+        Err(error) if matches!(error.code, Code::Unimplemented | Code::PermissionDenied | Code::InvalidArgument) => None,
+        opened => Some(opened),
+    }
+}
+
+/// Follows `opened`, or else the folder that contains everything. Returns the stream's timeline, at once if it is not the `expected` one.
 async fn changed_in(
     client: &Client,
     interest: &Interest,
-    environment: &str,
-    after_index: u64,
+    (environment, after_index): (&str, u64),
+    opened: Option<Opened>,
     expected: Option<Timeline>,
 ) -> Result<Option<Timeline>, ClientError> {
     let folders = || interest.folders.iter().filter(|folder| folder.environment == environment);
     let paths = || interest.secrets.iter().filter(|id| id.environment == environment).map(|id| id.path.as_str());
     let prefix = common_folder(folders().map(|folder| folder.prefix.as_str()).chain(paths())).to_owned();
-    let mut events =
-        client.secrets().watch(v1::WatchRequest { environment: environment.to_owned(), prefix, after_index }).await?;
+    let is_by_name = opened.is_some();
+    let mut events = match opened {
+        Some(opened) => opened?,
+        None => client.secrets().watch(v1::WatchRequest { environment: environment.to_owned(), prefix, after_index }).await?,
+    };
     while events.timeline() == expected
-        && let Some(event) = events.next().await.transpose()?
+        && let Some(event) = events.next().await
     {
+        let event = match event {
+            // Reading again shows which secret is denied now, and the next watch follows the others.
+            Err(error) if is_by_name && error.code == Code::PermissionDenied => break,
+            event => event?,
+        };
         let is_read = folders().any(|folder| folder.contains(environment, &event.path)) || paths().any(|path| path == event.path);
-        // A move is reported at its destination only, so any move may have taken a secret away.
+        // In a folder, a move is reported at its destination only, so any move may have taken a secret away.
         if !event.progress && (event.change == "move" || (is_read && event.change != "metadata")) {
             break;
         }
