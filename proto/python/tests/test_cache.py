@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import holdfast
-from holdfast import _cache
+from holdfast import _cache, _cache_watch
 from servers import eventually
 
 
@@ -50,8 +50,28 @@ def test_a_value_is_cached_refreshed_in_the_background_and_expires(connect, root
     assert client.get("key", cached=False).reveal() == "4"
 
 
-def test_changes_deletions_and_moves_are_pushed(connect, root, token):
-    client = connect(token=token("read", "list", path="app/*"), cache_ttl=3600)
+def as_with_an_older_server(client):
+    """Both answer 405 to a method that the watch does not have."""
+    runtime = client._api.transport.runtime
+    real = runtime.open
+    runtime.open = lambda request: real(request._replace(method=request.method.replace("POST", "PUT")))
+    return client
+
+
+def open_watch(client, *paths):
+    watch = client._api.cache._watch
+    eventually(lambda: watch.named == list(paths) and watch._response)
+    return watch
+
+
+@pytest.mark.parametrize("case", ["named", "older server", "too many names"])
+def test_changes_deletions_and_moves_are_pushed(connect, root, token, case, monkeypatch):
+    capabilities = ["read"] if case == "named" else ["read", "list"]
+    client = connect(token=token(*capabilities, path="app/*"), cache_ttl=3600)
+    if case == "older server":
+        as_with_an_older_server(client)
+    if case == "too many names":
+        monkeypatch.setattr(_cache_watch, "_PATHS_MAX", 2)
     for path in ("app/changed", "app/deleted", "app/moved"):
         root.put(path, "1")
         client.get(path)
@@ -67,7 +87,7 @@ def test_changes_deletions_and_moves_are_pushed(connect, root, token):
 def test_a_rotation_is_pushed_to_a_client_with_a_long_ttl(connect, root, token, options):
     root.put("key", "first")
     root.rotation.schedule("key", every="never")
-    client = connect(token=token("read", "list"), cache_ttl=3600)
+    client = connect(token=token("read"), cache_ttl=3600)
     assert client.get("key").reveal() == "first"
     eventually(lambda: root.audit.query(operation="secret.watch"))
     assert client.get("key").reveal() == "first"
@@ -77,15 +97,44 @@ def test_a_rotation_is_pushed_to_a_client_with_a_long_ttl(connect, root, token, 
     eventually(lambda: client.get("key").reveal() == rotated)
 
 
-def test_without_the_list_capability_the_ttl_applies_and_a_warning_says_so(connect, root, token, advance, caplog):
-    root.put("key", "1")
-    client = connect(token=token("read"))
-    client.get("key")
+def test_a_secret_that_is_read_later_joins_the_watch_without_a_gap(connect, root, token, reads, caplog):
+    root.put("a", "1"), root.put("b", "1")
+    client = connect(token=token("read"), cache_ttl=3600)
+    client.get("a")
+    open_watch(client, "a")
+    client.get("b"), root.put("b", "2")
+    eventually(lambda: client.get("b").reveal() == "2", 8)
+    assert (client.get("a").reveal(), reads("a"), caplog.text) == ("1", 1, "")
+    assert [record.outcome for record in root.audit.query(operation="secret.watch")] == ["done"] * 2
+
+
+def test_losing_one_secret_does_not_end_the_pushes_of_another(connect, root, policy):
+    root.put("a", "1"), root.put("b", "1")
+    name = policy("read")
+    client = connect(
+        token=root.request("POST", "/tokens", json={"principal": "app", "policies": [name]})["token"], cache_ttl=3600
+    )
+    client.get("a"), client.get("b")
+    open_watch(client, "a", "b")
+    root.request(
+        "PUT", f"/policies/{name}", json={"rules": [{"environment": root.environment, "path": "a", "capabilities": ["read"]}]}
+    )
+    eventually(lambda: fails(lambda: client.get("b"), holdfast.AccessDeniedError))
+    eventually(lambda: client.get("a") and (watch := client._api.cache._watch) and watch.named == ["a"])
+    root.put("a", "2")
+    eventually(lambda: client.get("a").reveal() == "2")
+
+
+def test_an_older_server_needs_list_and_a_warning_names_the_folder(connect, root, token, advance, caplog):
+    root.put("app/key", "1")
+    client = as_with_an_older_server(connect(token=token("read")))
+    client.get("app/key")
     eventually(lambda: "push invalidation is off" in caplog.text)
+    assert f"'{root.environment}:app/*:list'" in caplog.text
     for value in "23":
-        root.put("key", value)
+        root.put("app/key", value)
         advance(61)
-        assert client.get("key").reveal() == value
+        assert client.get("app/key").reveal() == value
     assert len(root.audit.query(operation="secret.watch")) == 1
 
 
@@ -160,28 +209,20 @@ def test_no_answer_of_a_proxy_drops_a_value(connect, root, advance):
         assert client.get("key").reveal() == "1"
 
 
-def test_heartbeats_keep_only_watched_secrets_ready_for_an_outage(connect, root, policy, relay, advance):
-    policies = [policy("read"), policy("list", path="app/*")]
-    client = connect(
-        relay.address, token=root.request("POST", "/tokens", json={"principal": "app", "policies": policies})["token"]
-    )
-    paths = ("app/key", "unlisted")
-    [root.put(path, "1") for path in paths], [client.get(path) for path in paths]
-
-    def heartbeats():
-        for _ in range(3):
-            advance(200)
-            asyncio.run(client._api.cache._confirm())
-
-    heartbeats()
-    assert len(root.audit.query(operation="secret.list")) == 1
+@pytest.mark.parametrize("is_older", [False, True], ids=["current server", "older server"])
+def test_only_heartbeats_that_a_quorum_confirms_restart_max_stale(connect, root, relay, advance, is_older):
+    root.put("key", "1")
+    client = as_with_an_older_server(connect(relay.address)) if is_older else connect(relay.address)
+    client.get("key")
+    watch = open_watch(client) if is_older else open_watch(client, "key")
+    for _ in range(3):
+        advance(200)
+        watch._on_heartbeat()
     relay.cut()
     client._api.transport.timeout = 0.05
-    assert client.get("app/key").reveal() == "1"
-    assert fails(lambda: client.get("unlisted"), holdfast.BackendUnavailableError)
-    # As from a node that has lost its quorum.
-    heartbeats()
-    assert fails(lambda: client.get("app/key"), holdfast.BackendUnavailableError)
+    assert fails(lambda: client.get("key"), holdfast.BackendUnavailableError) == is_older
+    advance(300)
+    assert fails(lambda: client.get("key"), holdfast.BackendUnavailableError)
 
 
 def test_the_cache_catches_up_after_an_outage(connect, root, relay, advance):
@@ -222,7 +263,7 @@ def test_revoking_the_token_empties_the_cache(connect, root, token):
 
 
 @pytest.mark.parametrize("is_watching", [True, False])
-def test_a_deny_rule_empties_the_cache_although_the_watch_stays_allowed(connect, root, policy, is_watching):
+def test_a_deny_rule_empties_the_cache_although_list_stays_allowed(connect, root, policy, is_watching):
     root.put("key", "1")
     name = policy("read", "list")
     token = root.request("POST", "/tokens", json={"principal": "app", "policies": [name]})["token"]

@@ -8,7 +8,8 @@ The age of an entry decides what a read does:
     older                          asks the cluster
 
 While the circuit breaker is open, the third case does not ask. Each heartbeat of the watch confirms the entries that it covers,
-so `max_stale` counts from the start of an outage, also for a secret that was last read hours ago.
+so `max_stale` counts from the start of an outage, also for a secret that was last read hours ago. A node sends one only
+after a quorum has confirmed that it is up to date.
 
 A watch drops entries as soon as they change, and all of them when the token's access or the cluster's timeline does.
 The TTL still applies, so a watch that is denied or cut off only costs time.
@@ -19,23 +20,22 @@ import math
 import random
 import threading
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import aclosing
 from dataclasses import dataclass
 
-from . import _wire
+from ._cache_watch import CacheWatch
 from ._errors import BackendUnavailableError, SecretsManagementError, is_refusal
 from ._secret import Secret
 from ._single_flight import SingleFlight
 from ._transport import Transport
-from ._watch import follow
 
 _log = logging.getLogger("holdfast")
 _ENTRIES_MAX = 4096
 # How long a caller waits for the cluster while a stale value is at hand, including a login. The manual promises 2 s.
 _STALE_WAIT_SECONDS = 1.8
-# The largest page of a listing.
-_LISTED_MAX = 10_000
+# A node uses one confirmation of the quorum for all heartbeats of this time.
+_HEARTBEAT_AGE_SECONDS = 1.0
 _WATCH_RESTART_SECONDS = 1.0
 # A refused watch is a record in the audit log, so it is not repeated often.
 _WATCH_PAUSE_SECONDS = 600.0
@@ -57,8 +57,6 @@ class _Entry:
     stale_until: float
     expiry: float
     is_refreshing: bool = False
-    # Whether the running watch reports every change since `index`. None until that matters.
-    is_watched: bool | None = None
 
 
 class Cache:
@@ -72,8 +70,6 @@ class Cache:
     ) -> None:
         self._transport = transport
         self._breaker = transport.breaker
-        # A node without a quorum still sends heartbeats, so after a failed read they confirm nothing until one succeeds.
-        self._trusts_heartbeats = True
         self._read = read
         self._ttl = ttl
         self._max_stale = max_stale
@@ -88,6 +84,7 @@ class Cache:
         # A read may store its result only while its marker is here. An invalidation removes the marker.
         self._reads: dict[str, object] = {}
         self._watch_at = 0.0 if self._push else math.inf
+        self._watch: CacheWatch | None = None
 
     async def get(self, path: str) -> Secret:
         # Scripts and test suites that call asyncio.run again expect to see what was written in between.
@@ -123,14 +120,13 @@ class Cache:
 
     def note_read(self, path: str, secret: Secret, index: int) -> None:
         """After a read past the cache, an entry must neither go back to an older value nor be lost for an outage."""
-        self._note_answer()
+        self._breaker.close()
         with self._mutex:
             self._flights.forget(path)
             self._reads.pop(path, None)
             if (old := self._entries.get(path)) and old.index < index:
                 entry = self._entry(secret, index, _now())
                 entry.fresh_until = min(entry.fresh_until, old.fresh_until)
-                entry.is_watched = old.is_watched
                 self._entries[path] = entry
 
     def note_failure(self, path: str, error: SecretsManagementError) -> None:
@@ -146,17 +142,13 @@ class Cache:
 
     def after_fork(self) -> None:
         self._reset()
-        self._end_watch()
+        self._expire()
 
     def _has_lost_access(self, error: SecretsManagementError) -> bool:
         if is_refusal(error):
             return error.status == 401
         # The token was rejected, and there is no credential for another one.
         return self._transport.tokens.is_rejected and error.reason in ("configuration", "unauthenticated")
-
-    def _note_answer(self) -> None:
-        self._trusts_heartbeats = True
-        self._breaker.close()
 
     def _usable(self, path: str) -> _Entry | None:
         entry = self._entries.get(path)
@@ -176,7 +168,6 @@ class Cache:
             _log.warning(
                 "serving %s from the cache for up to %.0f s, and others too: %s", path, entry.stale_until - _now(), error
             )
-        self._trusts_heartbeats = False
         self._breaker.open(path, lambda: self._retry(path))
         return entry
 
@@ -209,11 +200,6 @@ class Cache:
             raise result
         return result
 
-    def _end_watch(self) -> None:
-        self._expire()
-        for entry in self._entries.copy().values():
-            entry.is_watched = False
-
     def _expire(self) -> None:
         """Keeps the entries only for an outage."""
         for entry in self._entries.copy().values():
@@ -226,7 +212,7 @@ class Cache:
             try:
                 secret, index = await self._read(path, timeout)
                 self._store(path, marker, self._entry(secret, index, started))
-                self._note_answer()
+                self._breaker.close()
                 return secret
             except SecretsManagementError as error:
                 self.note_failure(path, error)
@@ -248,21 +234,20 @@ class Cache:
         with self._mutex:
             if self._reads.get(path) is not marker or self._transport.is_closed:
                 return
-            if (old := self._entries.pop(path, None)) and old.is_watched:
-                entry.is_watched = True
+            self._entries.pop(path, None)
             if len(self._entries) >= _ENTRIES_MAX:
                 self._entries.pop(next(iter(self._entries.copy())), None)
             self._entries[path] = entry
+            if self._watch:
+                self._watch.add(path, entry.index)
+                return
             if _now() < self._watch_at:
                 # The next watch would miss the changes before its start.
                 entry.fresh_until = min(entry.fresh_until, self._watch_at)
-                if self._watch_at < math.inf:
-                    entry.is_watched = False
                 return
-            self._watch_at = math.inf
-            # The watch starts at this read. Other reads in flight may be older, and it would miss their changes.
-            self._reads.clear()
-        self._transport.runtime.spawn(lambda: self._watch(entry.index))
+            watch = self._watch = CacheWatch(self._transport, entry.index, self._entries, self.invalidate, self._confirm)
+            watch.add(path, entry.index)
+        self._transport.runtime.spawn(lambda: self._follow(watch))
 
     def _refresh_in_background(self, path: str, entry: _Entry) -> None:
         async def refresh() -> None:
@@ -278,46 +263,31 @@ class Cache:
         if not self._defers(path):
             self._transport.runtime.spawn(refresh)
 
-    async def _confirm(self) -> None:
-        """A heartbeat says that no watched entry has changed, so each can bridge an outage that starts now."""
-        if not self._trusts_heartbeats or not self._max_stale:
-            return
-        now = _now()
-        # A pulled secret can change in its external store without an event.
-        entries = {path: one for path, one in self._entries.copy().items() if now < one.stale_until and not one.secret.source}
-        if any(entry.is_watched is None and entry.fresh_until <= now for entry in entries.values()):
-            listed = await self._listed()
-            for path, entry in entries.items():
-                if entry.is_watched is None:
-                    entry.is_watched = path in listed
-        for entry in entries.values():
-            if entry.is_watched:
-                entry.stale_until = max(entry.stale_until, min(now + self._max_stale, entry.expiry))
+    def _confirm(self, paths: Iterable[str]) -> None:
+        """A heartbeat says that these have not changed, so each can bridge an outage that starts now."""
+        until = _now() - _HEARTBEAT_AGE_SECONDS + self._max_stale
+        for path in paths:
+            # A pulled secret can change in its external store without an event.
+            if (entry := self._usable(path)) and not entry.secret.source:
+                entry.stale_until = max(entry.stale_until, min(until, entry.expiry))
 
-    async def _listed(self) -> set[str]:
-        """The watch is silent about secrets that the caller may read but not list."""
-        query = _wire.query({"recursive": True, "names_only": True, "limit": _LISTED_MAX})
-        try:
-            page = await self._transport.call("GET", self._transport.route("secrets") + query, None, _STALE_WAIT_SECONDS)
-        except SecretsManagementError:
-            return set()
-        return {entry["path"] for entry in page["entries"]}
-
-    async def _watch(self, after: int) -> None:
+    async def _follow(self, watch: CacheWatch) -> None:
         pause = 0.0
         try:
-            async with aclosing(follow(self._transport, "", after, self.invalidate, self._confirm)) as changes:
+            async with aclosing(watch.changes()) as changes:
                 async for change in changes:
-                    # A move names only one of its two paths.
+                    # A move may name only one of its two paths.
                     self.invalidate(None if change.change == "move" else change.path, change.index)
         except SecretsManagementError as error:
-            if error.reason in ("denied", "limit"):
+            if error.reason == "limit" or (error.reason == "denied" and not watch.named):
                 pause = _WATCH_PAUSE_SECONDS
-                _log.warning("push invalidation is off, so cached secrets can be %g s old: %s", self._ttl, error)
+                cause = watch.advice() if error.reason == "denied" else error
+                _log.warning("push invalidation is off, so cached secrets can be %g s old: %s", self._ttl, cause)
             else:
                 pause = _WATCH_RESTART_SECONDS
                 if is_refusal(error) or self._has_lost_access(error):
                     self.invalidate()
         finally:
-            self._watch_at = _now() + pause
-            self._end_watch()
+            with self._mutex:
+                self._watch, self._watch_at = None, _now() + pause
+                self._expire()

@@ -96,7 +96,7 @@ class _BaseClient(Wrapper[Secrets], ABC):
             timeout: How long a request may take, including retries. Durations are seconds or a timedelta.
             cache_ttl: How long `get` may answer from memory. 0 disables the cache.
             max_stale: How much longer it may do so while the cluster is unavailable.
-            push: Whether a watch drops cached values when they change. It needs the `list` capability.
+            push: Whether a watch drops cached values when they change.
             renew_token: Also renew a token that is not from `login`. Its first lookup counts against a use limit.
         """
         addresses = parse_addresses(address)

@@ -115,12 +115,19 @@ class Transport:
                 return items
 
     async def stream(
-        self, method: str, target: str, body: Json | None, idle_timeout: float, is_wanted: Callable[[], bool] = lambda: True
+        self,
+        method: str,
+        target: str,
+        body: Json | None,
+        idle_timeout: float,
+        is_wanted: Callable[[], bool] = lambda: True,
+        on_response: Callable[[Response | None], None] = lambda _: None,
     ) -> AsyncGenerator[Json, None]:
         """Yields the messages of a streamed response while it `is_wanted`. Only opening the stream is retried."""
         response, request_id, node = await self._authenticated(self._open, method, target, body, self.timeout, idle_timeout)
         pending = b""
         try:
+            on_response(response)
             while is_wanted() and (chunk := await response.read()):
                 *lines, pending = (pending + chunk).split(b"\n")
                 for line in lines:
@@ -134,11 +141,14 @@ class Transport:
                         raise from_problem(message["problem"], request_id)
                     yield message
         except NetworkError as error:
+            if not is_wanted():
+                return
             self.nodes.failed(node)
             text = f"the response was interrupted: {error}"
             unknown = method != "GET"
             raise BackendUnavailableError(text, reason="unavailable", request_id=request_id, outcome_unknown=unknown) from None
         finally:
+            on_response(None)
             await response.close()
 
     async def close(self) -> None:

@@ -13,7 +13,7 @@ from .._offline import OfflineCache, SecretId
 from .._reference import parse_reference
 from .._secret import Secret, Value, decode, encode
 from .._transport import Transport
-from .._watch import follow
+from .._watch import Watch
 from .._wire import Duration, Json
 
 Versions: TypeAlias = Literal["newest", "all"] | Sequence[int]
@@ -161,7 +161,7 @@ class Secrets:
 
         It starts after the record `after`, or else when the iteration starts.
         """
-        async with aclosing(follow(self.transport, prefix, after)) as changes:
+        async with aclosing(Watch(self.transport, prefix, after).changes()) as changes:
             async for change in changes:
                 # The caller is likely to read the secret now, perhaps before the cache's own watch has seen the change.
                 self.cache.invalidate(None if change.change == "move" else change.path, change.index)

@@ -39,6 +39,9 @@ class Response(Protocol):
         """The next chunk of the body; empty at its end."""
         ...
 
+    def interrupt(self) -> None:
+        """Ends a `read`, from any thread."""
+
     async def close(self) -> None: ...
 
 

@@ -7,6 +7,7 @@ once. So they live on a private loop in a daemon thread, and callers await their
 import asyncio
 import contextlib
 import selectors
+import socket
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
@@ -63,7 +64,10 @@ class AsyncioRuntime:
         return response.status_code, response.content, response.headers
 
     async def open(self, request: Request) -> Response:
-        return _Response(self, await self.call(lambda client: client.send(http.build(request, self._settings), stream=True)))
+        async def send(client: httpx2.AsyncClient) -> Response:
+            return _Response(self, await client.send(http.build(request, self._settings), stream=True))
+
+        return await self.call(send)
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -150,9 +154,20 @@ class _Response:
         self._runtime = runtime
         self._response = response
         self._chunks = response.aiter_bytes()
+        self._loop = asyncio.get_running_loop()
 
     async def read(self) -> bytes:
         return await self._runtime.call(lambda _: anext(self._chunks, b""))
+
+    def interrupt(self) -> None:
+        def shut_down() -> None:
+            with contextlib.suppress(OSError):
+                if not self._response.is_closed and (raw := self._response.extensions["network_stream"].get_extra_info("socket")):
+                    raw.shutdown(socket.SHUT_RDWR)
+
+        # The loop may be closed already.
+        with contextlib.suppress(RuntimeError):
+            self._loop.call_soon_threadsafe(shut_down)
 
     async def close(self) -> None:
         with contextlib.suppress(NetworkError):
