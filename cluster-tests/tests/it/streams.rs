@@ -109,3 +109,25 @@ async fn five_hundred_readers_are_told_only_of_the_secrets_they_name_and_only_wh
     }
     assert_eq!(secrets.watch_paths(named(start)).await.unwrap_err().code, Code::PermissionDenied);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_minority_sends_no_heartbeat_even_if_it_includes_the_leader() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 5);
+    cluster.start_all();
+    let leader = cluster.ready().await;
+    let mut watches = Vec::new();
+    for node in [leader, (leader + 1) % 5] {
+        let client = cluster.client(Some(node)).await;
+        let start = put(&client, "a").await;
+        let events = client.secrets().watch_paths(named(start)).await.unwrap();
+        watches.push((client, events));
+    }
+    for (_, events) in &mut watches {
+        assert!(events.next().await.unwrap().unwrap().progress);
+    }
+    (2..5).for_each(|offset| cluster.kill((leader + offset) % 5));
+    for (_, events) in &mut watches {
+        assert_eq!(events.next().await.unwrap().unwrap_err().code, Code::Unavailable);
+    }
+}
