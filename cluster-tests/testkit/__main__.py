@@ -7,6 +7,7 @@ wait HOME ID...               waits until these nodes of a new cluster answer
 postgres PORT                 prints "ready", and serves until SIGTERM
 openbao PORT [FLAG...]        the same, with the root token `root`
 witness FOLDER                the same for a fake witness, with its state and its policy in that folder
+token-reviews PORT FOLDER     the same for a mock Kubernetes API, which FOLDER/api.json describes
 openbao-path                  prints the path of that program
 guide PAGE [HEADING...]       prints a script with the commands of that page of the manual, or of these sections
 blocks PAGE HEADING LANGUAGE  prints the code blocks of that section
@@ -21,6 +22,7 @@ from pathlib import Path
 
 from . import Cluster, Guide, OpenBao, Postgres, accept_invitation, free_ports
 from .company.serve import serve
+from .token_reviews import serve_token_reviews
 from .witness import PersistentWitness
 
 match sys.argv[1:]:
@@ -47,6 +49,8 @@ match sys.argv[1:]:
         with PersistentWitness(Path(folder)):
             print("ready", flush=True)
             signal.pause()
+    case ["token-reviews", port, folder]:
+        serve_token_reviews(int(port), Path(folder))
     case ["openbao-path"]:
         print(OpenBao.program() or sys.exit("OpenBao is not installed"))
     case ["guide", page, *headings]:

@@ -7,13 +7,12 @@ import base64
 import json
 import ssl
 import threading
-import time
 import urllib.error
 import urllib.request
-from http.server import BaseHTTPRequestHandler, HTTPServer
 
 from harness import Case, Cluster, openssl, until
 from testkit import OpenBao, Postgres
+from testkit.token_reviews import TokenReviewApi, pod_claims
 
 POLICY = """
 path "apps/*" { capabilities = ["create", "read", "update", "delete", "list"] }
@@ -21,18 +20,6 @@ path "database/creds/reader" { capabilities = ["read"] }
 path "ca/sign/web" { capabilities = ["update"] }
 path "ca/sign-verbatim/web" { capabilities = ["update"] }
 """
-
-
-class TokenReview(BaseHTTPRequestHandler):
-    def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        user = {"username": "system:serviceaccount:shop:web", "uid": "1"}
-        self.send_response(201)
-        self.end_headers()
-        self.wfile.write(json.dumps({"status": {"authenticated": True, "user": user, "audiences": ["holdfast"]}}).encode())
-
-    def log_message(self, *_):
-        pass
 
 
 class Clients(Case):
@@ -56,7 +43,7 @@ class Clients(Case):
     def test_their_calls_have_the_same_results_as_with_openbao(self):
         self.require(OpenBao.program() and Postgres.is_installed(), "OpenBao or PostgreSQL is not installed")
         bao, self.postgres = self.enterContext(OpenBao()), self.enterContext(Postgres())
-        review = self.enterContext(HTTPServer(("127.0.0.1", 0), TokenReview))
+        review = self.enterContext(TokenReviewApi())
         threading.Thread(target=review.serve_forever, args=(0.05,), daemon=True).start()
         self.addCleanup(review.shutdown)
         tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.cluster.ca_file))
@@ -78,16 +65,7 @@ class Clients(Case):
             return base64.urlsafe_b64encode(data).rstrip(b"=")
 
         openssl(self.home, "req -x509 -newkey rsa:2048 -nodes -subj /CN=issuer -keyout issuer.key -out issuer.pem")
-        now = int(time.time())
-        claims = {
-            "iss": "https://kubernetes.default.svc.cluster.local",
-            "aud": ["holdfast"],
-            "sub": "system:serviceaccount:shop:web",
-            "iat": now,
-            "exp": now + 3600,
-            "kubernetes.io": {"namespace": "shop", "serviceaccount": {"name": "web", "uid": "1"}},
-        }
-        signed = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "RS256"}, claims))
+        signed = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "RS256"}, pod_claims(3600)))
         self.write("pod.jwt", (signed + b"." + encode(openssl(self.home, "dgst -sha256 -sign issuer.key", signed))).decode())
 
     def configure(self, api):
