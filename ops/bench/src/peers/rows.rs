@@ -94,7 +94,7 @@ const fn beside(who: Who) -> Rival {
 /// All rows, in the order of the report.
 pub(super) static ROWS: [Row; 8] = [
     Row { work: Work::Reads, in_flight: 64, rivals: &[rival(Who::OpenBao, 4.0), rival(Who::Etcd, 6.0)], floor: &[Who::Echo] },
-    Row { work: Work::Reads, in_flight: 1, rivals: &[rival(Who::OpenBao, 1.2), rival(Who::Etcd, 2.5)], floor: &[] },
+    Row { work: Work::Reads, in_flight: 1, rivals: &[beside(Who::OpenBao), rival(Who::Etcd, 2.5)], floor: &[] },
     Row { work: Work::VaultReads, in_flight: 64, rivals: &[beside(Who::OpenBao)], floor: &[] },
     Row { work: Work::Writes, in_flight: 64, rivals: &[beside(Who::OpenBao), rival(Who::Etcd, 2.0)], floor: &[] },
     Row {
