@@ -5,7 +5,7 @@
 //! made within a round, and of the rounds the median is told. Absolute figures do not travel from machine to machine; ratios do.
 //!
 //! # This crate never
-//! retries: an error is counted, shown, and makes the run fail. It ends only processes that it started.
+//! retries: an error is counted, shown, and makes the run fail. Only whole tasks use the shipped clients with their retries. It ends only processes that it started.
 
 mod arguments;
 mod costs;

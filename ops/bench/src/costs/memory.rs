@@ -21,7 +21,7 @@ pub(super) async fn beside_etcd(plan: &CostsPlan, processes: &mut Processes) -> 
     let (secrets, mut ports) = (plan.scaled(SECRETS), Ports::from(plan.port));
     let directory = processes.directory_in(plan.directory.as_deref())?;
     say(&format!("putting {secrets} secrets into etcd"));
-    let etcd = Etcd::start(&plan.etcd, &directory, &mut ports, processes).await?;
+    let etcd = Etcd::start(&plan.etcd, &directory, None, &mut ports, processes).await?;
     etcd.fill(secrets).await?;
     let other = idle_mib(plan, processes).await?[etcd.leader().await?];
     processes.end_servers().await;

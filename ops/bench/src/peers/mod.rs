@@ -1,24 +1,33 @@
 //! `ops-bench peers`: Holdfast beside OpenBao and etcd at the same work, three nodes of each on this machine.
 //!
-//! Each row gets new servers, so that no row slows a system down for the next. One system works at a time. What a call of each system does, and what it leaves behind, is in the
+//! Each row of throughput gets new servers, so that no row slows a system down for the next. One system works at a time. What a call of each system does, and what it leaves behind, is in the
 //! figures' page of the manual.
 
 mod command_line;
+mod distance;
 mod etcd;
 mod footprint;
 mod holdfast;
+mod kubernetes;
+mod latency;
 mod openbao;
 mod program;
 mod report;
 mod rounds;
 mod rows;
 mod stage;
+mod tasks;
 
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::Args;
 
-use crate::{fault::Fault, outcome::showing::show, say, stage::Processes};
+use crate::{
+    fault::Fault,
+    outcome::showing::show,
+    say,
+    stage::{Ports, Processes, delays::Delays},
+};
 pub(crate) use etcd::Etcd;
 pub(crate) use openbao::{Api, VaultClient};
 use report::Report;
@@ -57,7 +66,13 @@ pub(crate) struct PeersPlan {
     /// etcd's program
     #[arg(long, value_name = "PROGRAM", default_value = "etcd")]
     etcd: PathBuf,
-    /// The first of 19 ports that the servers listen at; free ones where nothing is said
+    /// The program of ops/bench/delay.c, which `delays` and `tasks` need
+    #[arg(long, env = "BENCH_DELAY", value_name = "PROGRAM")]
+    delay: Option<PathBuf>,
+    /// The absolute path of the api.json of `python3 -m testkit token-reviews`, which `tasks` needs
+    #[arg(long, env = "BENCH_KUBERNETES", value_name = "FILE")]
+    kubernetes: Option<PathBuf>,
+    /// The first of 19 ports (26 with `tasks`) that the servers listen at; free ones where nothing is said
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
     /// Keep the directory with the servers' data and logs
@@ -67,7 +82,12 @@ pub(crate) struct PeersPlan {
 
 impl PeersPlan {
     fn measures(&self, part: Part) -> bool {
-        self.only.is_empty() || self.only.contains(&part)
+        let is_default = match part {
+            Part::Delays => self.delay.is_some(),
+            Part::Tasks => self.delay.is_some() && self.kubernetes.is_some(),
+            _ => true,
+        };
+        (self.only.is_empty() && is_default) || self.only.contains(&part)
     }
 
     /// Stops all servers, and deletes their data unless it is to be kept.
@@ -88,6 +108,32 @@ pub(crate) async fn run(plan: &PeersPlan, processes: &mut Processes) -> Result<E
     if plan.measures(Part::Command) {
         report.add(command_line::measure(plan, processes).await?);
     }
+    if plan.measures(Part::Delays) || plan.measures(Part::Tasks) {
+        measure_delayed(plan, processes, &mut report).await?;
+    }
     show(&report, Report::write, plan.json.as_deref())?;
     Ok(if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Both parts share their servers: one caller leaves too little data to slow the tasks down.
+async fn measure_delayed(plan: &PeersPlan, processes: &mut Processes, report: &mut Report) -> Result<(), Fault> {
+    let missing = |flag: &str| Fault::Unexpected(format!("{flag} is missing. Run ops/bench/compare-peers.sh, which provides it"));
+    let program = plan.delay.as_deref().ok_or_else(|| missing("--delay"))?;
+    let api = if plan.measures(Part::Tasks) {
+        Some(kubernetes::KubernetesApi::read(plan.kubernetes.as_deref().ok_or_else(|| missing("--kubernetes"))?)?)
+    } else {
+        None
+    };
+    let directory = processes.directory_in(plan.directory.as_deref())?;
+    let (delays, mut ports) = (Delays::new(program, &directory)?, Ports::from(plan.port));
+    let stage = stage::Stage::start(plan, &directory, Some(&delays), &mut ports, processes).await?;
+    if plan.measures(Part::Delays) {
+        latency::measure(plan, &stage, &delays, processes, report).await?;
+    }
+    if let Some(api) = api {
+        let distance = distance::Distance::set_up(&stage, &delays, api, &mut ports, processes).await?;
+        distance.measure(plan, processes, report).await?;
+    }
+    plan.clear(processes).await;
+    Ok(())
 }

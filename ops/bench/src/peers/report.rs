@@ -21,7 +21,7 @@ pub(super) struct Report {
     seconds: u64,
     rounds: u64,
     /// Rounds that did not count, for what other processes took of the machine.
-    rounds_thrown_away: usize,
+    pub(super) rounds_thrown_away: usize,
     foreign_percent_max: u64,
     /// The share of the machine that the servers took which were not measured; the median.
     waiting_cpu_share: f64,
@@ -29,7 +29,11 @@ pub(super) struct Report {
     systems: Vec<System>,
     amounts: Vec<Amount>,
     /// Rows without a round that counts.
-    missing: Vec<String>,
+    pub(super) missing: Vec<String>,
+    /// Conditions of the tasks, and variants in which OpenBao failed.
+    pub(super) notes: Vec<String>,
+    /// What failed or could not be verified with delays.
+    pub(super) failures: Vec<String>,
 }
 
 /// What a part without rounds of calls found.
@@ -74,6 +78,8 @@ impl Report {
             ratios: rows.iter().flat_map(|row| ratios(row, &rounds.of(row))).collect(),
             systems: rows.iter().flat_map(|row| systems(row, &rounds.of(row))).collect(),
             amounts: Vec::new(),
+            notes: Vec::new(),
+            failures: Vec::new(),
             missing: rows.iter().filter(|row| rounds.of(row).is_empty()).map(|row| row.title()).collect(),
         }
     }
@@ -87,7 +93,7 @@ impl Report {
     /// Whether every row was measured, without an error of Holdfast. Errors of others are told.
     pub(super) fn is_good(&self) -> bool {
         let failed = self.systems.iter().any(|system| system.system == Who::Holdfast && system.figures.errors > 0);
-        self.missing.is_empty() && !failed
+        self.missing.is_empty() && self.failures.is_empty() && !failed
     }
 
     pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
@@ -97,11 +103,13 @@ impl Report {
             "{} s a row, median of {} rounds; {} more were thrown away, in which other processes took over {} % of the machine",
             self.seconds, self.rounds, self.rounds_thrown_away, self.foreign_percent_max
         )?;
-        writeln!(
-            out,
-            "the servers that were not measured took {:.1} % of the machine meanwhile",
-            self.waiting_cpu_share * 100.0
-        )?;
+        if !self.systems.is_empty() {
+            writeln!(
+                out,
+                "the servers that were not measured took {:.1} % of the machine meanwhile",
+                self.waiting_cpu_share * 100.0
+            )?;
+        }
         write_ratios(out, &self.ratios)?;
         let titles = ["WORK AND SYSTEM", "PER SECOND", "P50", "P99", "MAX", "SERVER CPU", "CLIENT CPU", "ERRORS"];
         if !self.systems.is_empty() {
@@ -114,6 +122,8 @@ impl Report {
         for system in &self.systems {
             write_errors(out, &system.title(), &system.figures)?;
         }
+        self.notes.iter().try_for_each(|note| writeln!(out, "{note}"))?;
+        self.failures.iter().try_for_each(|failure| writeln!(out, "failed: {failure}"))?;
         self.missing.iter().try_for_each(|row| writeln!(out, "{row}: in no round was the machine quiet enough"))
     }
 }

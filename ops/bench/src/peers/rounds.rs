@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Between two slots: what one system still writes is not to slow the next one down.
-const REST: Duration = Duration::from_millis(500);
+pub(super) const REST: Duration = Duration::from_millis(500);
 /// How long a route is tried at a time.
 const TRIAL: Duration = Duration::from_millis(750);
 /// How many times the rounds that are wanted may be tried.
@@ -40,10 +40,9 @@ pub(super) struct Rounds {
     foreign_max: f64,
 }
 
-/// Measures each row on new servers, until it has enough quiet rounds or the tries are used up.
+/// Measures each row on new servers.
 pub(super) async fn all(plan: &PeersPlan, processes: &mut Processes) -> Result<Rounds, Fault> {
-    let length = Duration::from_secs(plan.seconds).div_f64(plan.rounds as f64);
-    let mut rounds = Rounds::new(plan.rounds, plan.foreign_max as f64 / 100.0);
+    let mut rounds = Rounds::for_plan(plan);
     for row in ROWS.iter().filter(|row| plan.measures(row.work.part())) {
         say(&format!("measuring {}", row.title()));
         let mut stage = Stage::set_up(plan, processes).await?;
@@ -56,15 +55,7 @@ pub(super) async fn all(plan: &PeersPlan, processes: &mut Processes) -> Result<R
         for who in row.everybody() {
             routes.push((who, best_route(&stage, row, who).await?));
         }
-        for number in 1..=TRIES * plan.rounds {
-            if !rounds.lack(row) {
-                break;
-            }
-            let round = round(&stage, (row, &routes), length, number).await;
-            // A server that has ended explains more than what came of it.
-            processes.all_run()?;
-            rounds.take(round?);
-        }
+        rounds.measure(plan, &stage, (row, routes.as_slice()), processes).await?;
         plan.clear(processes).await;
     }
     Ok(rounds)
@@ -111,6 +102,31 @@ impl Round {
 impl Rounds {
     fn new(wanted: u64, foreign_max: f64) -> Rounds {
         Rounds { stage: String::new(), kept: Vec::new(), thrown_away: Vec::new(), wanted, foreign_max }
+    }
+
+    pub(super) fn for_plan(plan: &PeersPlan) -> Rounds {
+        Rounds::new(plan.rounds, plan.foreign_max as f64 / 100.0)
+    }
+
+    /// Measures a row until it has enough quiet rounds, or the tries are used up.
+    pub(super) async fn measure(
+        &mut self,
+        plan: &PeersPlan,
+        stage: &Stage,
+        (row, routes): (&'static Row, &[(Who, Route)]),
+        processes: &mut Processes,
+    ) -> Result<(), Fault> {
+        let length = Duration::from_secs(plan.seconds).div_f64(plan.rounds as f64);
+        for number in 1..=TRIES * plan.rounds {
+            if !self.lack(row) {
+                break;
+            }
+            let round = round(stage, (row, routes), length, number).await;
+            // A server that has ended explains more than what came of it.
+            processes.all_run()?;
+            self.take(round?);
+        }
+        Ok(())
     }
 
     /// The rounds that count for a row.

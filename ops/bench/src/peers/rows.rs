@@ -43,6 +43,10 @@ pub(super) enum Part {
     Footprint,
     /// One read by the command line, as a whole process
     Command,
+    /// One caller's reads and writes with 1 and 2 ms added to links and syncs
+    Delays,
+    /// From 40 ms away: start an application, import 1,000 secrets, and start 500 pods
+    Tasks,
 }
 
 /// Which nodes of a system get the calls.
@@ -106,6 +110,12 @@ pub(super) static ROWS: [Row; 8] = [
     Row { work: Work::Many, in_flight: 16, rivals: &[rival(Who::OpenBao, 60.0), beside(Who::Etcd)], floor: &[] },
     Row { work: Work::Lists, in_flight: 16, rivals: &[rival(Who::OpenBao, 6.0), rival(Who::Etcd, 5.0)], floor: &[] },
     Row { work: Work::Logins, in_flight: 16, rivals: &[rival(Who::OpenBao, 15.0)], floor: &[] },
+];
+
+/// The rows that are also measured with delayed links and syncs.
+pub(super) static DELAYED_ROWS: [Row; 2] = [
+    Row { work: Work::Reads, in_flight: 1, rivals: &[beside(Who::Etcd)], floor: &[] },
+    Row { work: Work::Writes, in_flight: 1, rivals: &[beside(Who::Etcd)], floor: &[] },
 ];
 
 impl Row {

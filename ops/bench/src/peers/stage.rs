@@ -1,6 +1,6 @@
 //! Everything that runs: three nodes of each system, the bare echo, and a file on the same disk.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use super::{
     PeersPlan,
@@ -13,7 +13,7 @@ use crate::{
     fault::Fault,
     measure::{self, Servers, Slot, Window, disk::RawFile},
     plan, say,
-    stage::{Nodes, Ports, Processes, cluster, echo, file_system},
+    stage::{Nodes, Ports, Processes, cluster, delays::Delays, echo, file_system},
 };
 
 pub(super) struct Stage {
@@ -24,6 +24,8 @@ pub(super) struct Stage {
     raw: RawFile,
     /// The processes of each.
     servers: Vec<(Who, Vec<u32>)>,
+    /// Their CPU time is neither a system's nor foreign.
+    delay_processes: Vec<u32>,
     file_system: String,
 }
 
@@ -31,23 +33,34 @@ impl Stage {
     /// Starts one system after the other. What was started is in `processes`, also after an error.
     pub(super) async fn set_up(plan: &PeersPlan, processes: &mut Processes) -> Result<Stage, Fault> {
         let directory = processes.directory_in(plan.directory.as_deref())?;
-        let mut ports = Ports::from(plan.port);
+        Stage::start(plan, &directory, None, &mut Ports::from(plan.port), processes).await
+    }
+
+    /// As [`set_up`](Stage::set_up), with these delays.
+    pub(super) async fn start(
+        plan: &PeersPlan,
+        directory: &Path,
+        delays: Option<&Delays>,
+        ports: &mut Ports,
+        processes: &mut Processes,
+    ) -> Result<Stage, Fault> {
         let mut servers = Vec::new();
         let place = |name: &str| {
             say(&format!("starting three nodes of {name}"));
             let place = directory.join(name);
             std::fs::create_dir(&place).map_err(Fault::io("make", &place)).map(|()| place)
         };
-        let holdfast = Holdfast::start(plan, &place("holdfast")?, &mut ports, processes).await?;
+        let holdfast = Holdfast::start(plan, &place("holdfast")?, delays, ports, processes).await?;
         servers.push((Who::Holdfast, newest(processes, &servers)));
-        let openbao = OpenBao::start(&plan.bao, &place("openbao")?, &mut ports, processes).await?;
+        let openbao = OpenBao::start(plan, &place("openbao")?, delays, ports, processes).await?;
         servers.push((Who::OpenBao, newest(processes, &servers)));
-        let etcd = Etcd::start(&plan.etcd, &place("etcd")?, &mut ports, processes).await?;
+        let etcd = Etcd::start(&plan.etcd, &place("etcd")?, delays, ports, processes).await?;
         servers.push((Who::Etcd, newest(processes, &servers)));
-        let (echo, id) = echo::start(&mut ports, processes).await?;
+        let (echo, id) = echo::start(ports, processes).await?;
         servers.push((Who::Echo, vec![id]));
-        let (raw, file_system) = (RawFile::make(&directory)?, file_system(&directory));
-        Ok(Stage { holdfast, openbao, etcd, echo, raw, servers, file_system })
+        let (raw, file_system) = (RawFile::make(directory)?, file_system(directory));
+        let delay_processes = delays.map(Delays::process_ids).transpose()?.unwrap_or_default();
+        Ok(Stage { holdfast, openbao, etcd, echo, raw, servers, delay_processes, file_system })
     }
 
     /// In a line, for people.
@@ -60,14 +73,19 @@ impl Stage {
         )
     }
 
-    /// Has one of them do the work of a row for so long.
-    pub(super) async fn measure(&self, row: &Row, (who, route): (Who, Route), length: Duration) -> Result<Slot<Who>, Fault> {
-        let only = match (route, who) {
+    /// The position of the node that gets all calls on this route, if one does.
+    pub(super) async fn only_node(&self, who: Who, route: Route) -> Result<Option<usize>, Fault> {
+        Ok(match (route, who) {
             (Route::AllNodes, _) | (_, Who::Echo | Who::Disk) => None,
             (Route::Leader, Who::Holdfast) => Some(self.holdfast.leader().await?),
             (Route::Leader, Who::OpenBao) => Some(self.openbao.active().await),
             (Route::Leader, Who::Etcd) => Some(self.etcd.leader().await?),
-        };
+        })
+    }
+
+    /// Has one of them do the work of a row for so long.
+    pub(super) async fn measure(&self, row: &Row, (who, route): (Who, Route), length: Duration) -> Result<Slot<Who>, Fault> {
+        let only = self.only_node(who, route).await?;
         let window = Window::after_warming(length);
         let workers = match who {
             Who::Holdfast => self.holdfast.begin(row.work, row.in_flight, window, only),
@@ -90,9 +108,9 @@ impl Stage {
     pub(super) fn servers_of(&self, whose: Who) -> Servers {
         let ids = |is_measured: bool| {
             let servers = self.servers.iter().filter(|(who, _)| (*who == whose) == is_measured);
-            Some(servers.flat_map(|(_, ids)| ids).copied().collect())
+            servers.flat_map(|(_, ids)| ids).copied().collect::<Vec<u32>>()
         };
-        Servers { measured: ids(true), waiting: ids(false) }
+        Servers { measured: Some(ids(true)), waiting: Some([ids(false), self.delay_processes.clone()].concat()) }
     }
 }
 

@@ -12,11 +12,16 @@ use tokio::process::Command;
 use crate::{
     fault::Fault,
     say,
-    stage::{Ports, Processes, settings},
+    stage::{
+        Ports, Processes,
+        delays::{self, Delays},
+        settings,
+    },
 };
 
 pub(crate) const NODES: usize = 3;
 const BINARY: &str = "holdfastd";
+const LOG_LEVEL: &str = "log.level=warn";
 /// One question whether a node answers.
 const ASKED: Duration = Duration::from_secs(2);
 
@@ -37,14 +42,35 @@ pub(crate) async fn start_at(
     directory: &Path,
     processes: &mut Processes,
 ) -> Result<ClientConfig, Fault> {
-    kit::lay_out(binary, &directory.join("kit"), &[], (1..).zip(ports.addresses(NODES)?)).await?;
-    run(binary, directory, processes).await
+    start_delayed(ports, binary, directory, None, processes).await
+}
+
+/// As [`start_at`], with these delays.
+pub(crate) async fn start_delayed(
+    ports: &mut Ports,
+    binary: &Path,
+    directory: &Path,
+    delays: Option<&Delays>,
+    processes: &mut Processes,
+) -> Result<ClientConfig, Fault> {
+    let (kit, addresses) = (directory.join("kit"), ports.addresses(NODES)?);
+    kit::lay_out(binary, &kit, &[], (1..).zip(addresses.clone())).await?;
+    for (id, (_, peer)) in (1..).zip(&addresses) {
+        let listen = delays::listen_address(delays, peer);
+        let settings = [LOG_LEVEL.to_owned(), format!("listen.peer={listen}"), format!("advertise.peer={peer}")];
+        start_node(delays::wrap(delays, peer, std::process::Command::new(binary)), &kit, id, &settings, processes)?;
+    }
+    connect(&kit, processes).await
 }
 
 /// Starts the nodes of the cluster that was made in `directory`, and waits until each has answered.
 pub(crate) async fn run(binary: &Path, directory: &Path, processes: &mut Processes) -> Result<ClientConfig, Fault> {
     let kit = directory.join("kit");
-    start_nodes(binary, &kit, 1, "log.level=warn", processes)?;
+    start_nodes(binary, &kit, 1, LOG_LEVEL, processes)?;
+    connect(&kit, processes).await
+}
+
+async fn connect(kit: &Path, processes: &mut Processes) -> Result<ClientConfig, Fault> {
     let config = settings::read(&kit.join("client.toml"))?;
     ready(&config, processes).await?;
     Ok(config)
@@ -53,11 +79,20 @@ pub(crate) async fn run(binary: &Path, directory: &Path, processes: &mut Process
 /// Starts the nodes of a kit, whose ids count from `first`, with one setting. Their logs lie beside the kit.
 pub(crate) fn start_nodes(binary: &Path, kit: &Path, first: u64, setting: &str, processes: &mut Processes) -> Result<(), Fault> {
     for id in (first..).take(NODES) {
-        let mut command = std::process::Command::new(binary);
-        command.arg("server").args(node_arguments(&kit::home(kit, id), [setting]));
-        processes.start_server(format!("{BINARY} of node {id}"), command, &kit.with_file_name(format!("node{id}.log")))?;
+        start_node(std::process::Command::new(binary), kit, id, &[setting.to_owned()], processes)?;
     }
     Ok(())
+}
+
+fn start_node(
+    mut command: std::process::Command,
+    kit: &Path,
+    id: u64,
+    settings: &[String],
+    processes: &mut Processes,
+) -> Result<(), Fault> {
+    command.arg("server").args(node_arguments(&kit::home(kit, id), settings));
+    processes.start_server(format!("{BINARY} of node {id}"), command, &kit.with_file_name(format!("node{id}.log")))
 }
 
 /// The server that an option names, or else [`binary`].

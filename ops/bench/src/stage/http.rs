@@ -10,7 +10,7 @@ use crate::{fault::Fault, stage::CONNECTIONS};
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
 pub(crate) const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 /// Longer than any call that is measured.
-const ANSWER_MAX: Duration = Duration::from_secs(30);
+pub(crate) const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Http {

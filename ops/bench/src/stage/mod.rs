@@ -2,6 +2,7 @@
 
 mod certified;
 pub(crate) mod cluster;
+pub(crate) mod delays;
 pub(crate) mod echo;
 pub(crate) mod http;
 mod nodes;

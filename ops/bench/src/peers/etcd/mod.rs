@@ -22,6 +22,7 @@ use crate::{
     measure::{Window, tally::Tally, worker},
     stage::{
         CONNECTIONS, Certified, Dice, Ports, Processes, cluster,
+        delays::{self, Delays},
         http::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES},
         seed::{SOWN_AT_ONCE, at_once, filler_path, paths},
         spread,
@@ -42,12 +43,13 @@ impl Etcd {
     pub(crate) async fn start(
         program: &Path,
         directory: &Path,
+        delays: Option<&Delays>,
         ports: &mut Ports,
         processes: &mut Processes,
     ) -> Result<Etcd, Fault> {
         let addresses = ports.addresses(cluster::NODES)?;
         let certified = Certified::for_this_machine()?;
-        start_members(program, directory, &addresses, &certified, processes)?;
+        start_members(program, directory, &addresses, &certified, delays, processes)?;
         let channels = addresses.iter().map(|(client, _)| connect(client, &certified.certificate));
         let channels = channels.collect::<Result<_, _>>().map_err(Fault::cluster("connect to etcd"))?;
         let mut etcd = Etcd { version: String::new(), channels };
@@ -127,6 +129,7 @@ fn start_members(
     directory: &Path,
     addresses: &[(String, String)],
     certified: &Certified,
+    delays: Option<&Delays>,
     processes: &mut Processes,
 ) -> Result<(), Fault> {
     let (certificate, key) = certified.write_to(directory)?;
@@ -139,9 +142,8 @@ fn start_members(
         for option in ["--listen-client-urls", "--advertise-client-urls"] {
             command.args([option, &format!("https://{client}")]);
         }
-        for option in ["--listen-peer-urls", "--initial-advertise-peer-urls"] {
-            command.args([option, &format!("https://{peer}")]);
-        }
+        command.args(["--listen-peer-urls", &format!("https://{}", delays::listen_address(delays, peer))]);
+        command.args(["--initial-advertise-peer-urls", &format!("https://{peer}")]);
         for option in ["--cert-file", "--peer-cert-file", "--peer-trusted-ca-file"] {
             command.arg(option).arg(&certificate);
         }
@@ -150,6 +152,7 @@ fn start_members(
         }
         command.args(["--peer-client-cert-auth", "--logger", "zap", "--log-level", "error"]);
         command.args(["--quota-backend-bytes", &QUOTA_BYTES.to_string()]);
+        let command = delays::wrap(delays, peer, command);
         processes.start_server(format!("etcd's {}", name(at)), command, &directory.join(format!("{}.log", name(at))))?;
     }
     Ok(())

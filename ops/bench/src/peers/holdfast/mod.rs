@@ -1,5 +1,7 @@
 //! Holdfast, asked over gRPC or through the Vault API.
 
+mod remote;
+
 use std::{
     path::{Path, PathBuf},
     process::Command,
@@ -10,8 +12,9 @@ use std::{
 use proto_client::{Client, ClientConfig, Service, v1, v1::login_client::LoginClient};
 use tokio::task::JoinSet;
 
+pub(super) use self::remote::RemoteHoldfast;
 use super::{
-    PeersPlan, VaultClient, program,
+    Api, PeersPlan, VaultClient, program,
     rows::{TOKEN_HOURS, Work, all_names},
 };
 use crate::{
@@ -25,6 +28,7 @@ use crate::{
     plan,
     stage::{
         CONNECTIONS, Connection, Dice, Nodes, Ports, Processes, VALUE_BYTES, cluster,
+        delays::Delays,
         http::Http,
         seed::{self, READ_FOLDER},
     },
@@ -53,11 +57,12 @@ impl Holdfast {
     pub(super) async fn start(
         plan: &PeersPlan,
         directory: &Path,
+        delays: Option<&Delays>,
         ports: &mut Ports,
         processes: &mut Processes,
     ) -> Result<Holdfast, Fault> {
         let binary = cluster::named_or_own(plan.server.as_deref()).await?;
-        let root = cluster::start_at(ports, &binary, directory, processes).await?;
+        let root = cluster::start_delayed(ports, &binary, directory, delays, processes).await?;
         let config = seed::caller(root.clone(), 0).await?;
         seed::sow(&config, ENVIRONMENT).await?;
         let nodes = Nodes::of_cluster(&config, CONNECTIONS).await?;
@@ -77,6 +82,15 @@ impl Holdfast {
     pub(super) async fn set_up_vault_api(&mut self, http: Http, processes: &mut Processes) -> Result<(), Fault> {
         self.vault = Some(VaultClient::for_holdfast(&self.root, http, processes).await?.0);
         Ok(())
+    }
+
+    pub(super) fn urls(&self) -> &[String] {
+        &self.root.endpoints
+    }
+
+    /// Root's connection to the Vault API.
+    pub(super) fn root_api(&self) -> Result<Api, Fault> {
+        Ok(VaultClient::connect_to_holdfast(&self.root, Http::One)?.1)
     }
 
     /// Asks as root, because the Vault API row replaces the caller's policy.

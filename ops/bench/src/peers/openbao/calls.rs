@@ -119,9 +119,13 @@ async fn list(api: &Api) -> Outcome {
 
 /// Whether the value is there.
 async fn found(api: Api, path: String) -> Result<(), String> {
-    let answer: Answer<Answer<Text>> = api.read(&format!("secret/data/{path}")).await?;
-    let bytes = answer.data.data.value.len();
+    let bytes = read_value(&api, path).await?.len();
     if bytes == VALUE_BYTES { Ok(()) } else { Err(format!("the server answered with {bytes} bytes, not {VALUE_BYTES}")) }
+}
+
+pub(super) async fn read_value(api: &Api, path: String) -> Result<String, String> {
+    let answer: Answer<Answer<Text>> = api.read(&format!("secret/data/{path}")).await?;
+    Ok(answer.data.data.value)
 }
 
 /// Adds a version.

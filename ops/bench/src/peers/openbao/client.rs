@@ -34,13 +34,19 @@ impl VaultClient {
         http: Http,
         processes: &mut Processes,
     ) -> Result<(VaultClient, Api), Fault> {
+        let (clients, api) = VaultClient::connect_to_holdfast(root, http)?;
+        let credentials = populate(&api, processes).await?;
+        Ok((VaultClient { addresses: root.endpoints.clone(), clients, credentials }, api))
+    }
+
+    /// HTTP clients that trust the cluster, and root's connection to its first node.
+    pub(in crate::peers) fn connect_to_holdfast(root: &ClientConfig, http: Http) -> Result<(Vec<Client>, Api), Fault> {
         let (Some(certificate), Some(token)) = (&root.ca_pem, &root.token) else {
             return Err(Fault::Unexpected("the settings of a new cluster lack the CA certificate or the token".to_owned()));
         };
-        let (addresses, clients) = (root.endpoints.clone(), http.clients(&String::from_utf8_lossy(certificate))?);
-        let api = Api::new(clients[0].clone(), &addresses[0]).with_token(&header(token.expose())?);
-        let credentials = populate(&api, processes).await?;
-        Ok((VaultClient { addresses, clients, credentials }, api))
+        let clients = http.clients(&String::from_utf8_lossy(certificate))?;
+        let api = Api::new(clients[0].clone(), &root.endpoints[0]).with_token(&header(token.expose())?);
+        Ok((clients, api))
     }
 
     /// The same client with a new token that has these policies, and `default`.

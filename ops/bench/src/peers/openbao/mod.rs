@@ -3,6 +3,7 @@
 mod api;
 mod calls;
 mod client;
+mod remote;
 mod servers;
 
 use std::{
@@ -14,12 +15,13 @@ use std::{
 use serde::Deserialize;
 
 use self::calls::store;
+pub(super) use self::remote::RemoteOpenBao;
 pub(crate) use self::{api::Api, client::VaultClient};
-use super::{program, rows::Work};
+use super::{PeersPlan, program, rows::Work};
 use crate::{
     fault::Fault,
     measure::{self, Servers, Window},
-    stage::{Certified, Dice, Ports, Processes, cluster, http::Http, seed},
+    stage::{Certified, Dice, Ports, Processes, cluster, delays::Delays, http::Http, seed},
 };
 
 /// How long each protocol is tried in a turn, and with how many reads under way.
@@ -33,6 +35,8 @@ pub(super) struct OpenBao {
     pub(super) version: String,
     pub(super) http: Http,
     pub(super) client: VaultClient,
+    pub(super) root: Api,
+    certificate: String,
     directory: PathBuf,
 }
 
@@ -49,27 +53,37 @@ struct Leader {
 impl OpenBao {
     /// Starts the servers, and puts all secrets.
     pub(super) async fn start(
-        program: &Path,
+        plan: &PeersPlan,
         directory: &Path,
+        delays: Option<&Delays>,
         ports: &mut Ports,
         processes: &mut Processes,
     ) -> Result<OpenBao, Fault> {
         let addresses = ports.addresses(cluster::NODES)?;
         let certified = Certified::for_this_machine()?;
-        servers::start(program, directory, &addresses, &certified, processes)?;
+        servers::start(plan, directory, &addresses, &certified, delays, processes)?;
         let addresses: Vec<_> = addresses.into_iter().map(|(client, _)| format!("https://{client}")).collect();
         let first = Api::connect(&certified.certificate, &addresses[0])?;
-        let credentials = servers::found(&first, addresses.len(), processes).await?;
+        let (credentials, root) = servers::found(&first, addresses.len(), processes).await?;
         let status: SealStatus = first.read("sys/seal-status").await.map_err(Fault::cluster("ask OpenBao for its version"))?;
-        let clients = Http::One.clients(&certified.certificate)?;
+        let clients = Http::Two.clients(&certified.certificate)?;
         let mut openbao = OpenBao {
             version: status.version,
-            http: Http::One,
+            http: Http::Two,
             client: VaultClient { addresses, clients, credentials },
+            root,
+            certificate: certified.certificate.clone(),
             directory: directory.to_owned(),
         };
-        openbao.choose(&certified.certificate).await?;
+        // Distant clients always use HTTP/2.
+        if delays.is_none() {
+            openbao.choose(&certified.certificate).await?;
+        }
         Ok(openbao)
+    }
+
+    pub(super) fn urls(&self) -> &[String] {
+        &self.client.addresses
     }
 
     pub(super) fn protocol(&self) -> &'static str {

@@ -13,9 +13,10 @@ use super::{
 };
 use crate::{
     fault::Fault,
-    peers::{program, rows::TOKEN_HOURS},
+    peers::{PeersPlan, program, rows::TOKEN_HOURS},
     stage::{
         Certified, Dice, Processes,
+        delays::{self, Delays},
         seed::{NAME, SOWN_AT_ONCE, at_once, paths, text},
     },
 };
@@ -54,10 +55,11 @@ struct IssuedId {
 
 /// Starts a server at each of `addresses`, the first of each pair for clients.
 pub(super) fn start(
-    program: &Path,
+    plan: &PeersPlan,
     directory: &Path,
     addresses: &[(String, String)],
     certified: &Certified,
+    delays: Option<&Delays>,
     processes: &mut Processes,
 ) -> Result<(), Fault> {
     certified.write_to(directory)?;
@@ -65,19 +67,22 @@ pub(super) fn start(
     let seal = directory.join("seal.key");
     let key = format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple());
     std::fs::write(&seal, key).map_err(Fault::io("write", &seal))?;
-    for at in 0..addresses.len() {
+    for (at, (_, peer)) in addresses.iter().enumerate() {
         let name = format!("server-{}", at + 1);
-        let mut command = program::command(program, &directory.join(&name))?;
+        let mut command = program::command(&plan.bao, &directory.join(&name))?;
         let config = directory.join(format!("{name}.hcl"));
-        std::fs::write(&config, settings(directory, addresses, at)).map_err(Fault::io("write", &config))?;
+        std::fs::write(&config, settings(directory, addresses, at, delays)).map_err(Fault::io("write", &config))?;
         command.arg("server").arg("-config").arg(&config);
+        // OpenBao 2.7's standbys ignore `kubernetes_ca_cert`, and would refuse every pod.
+        command.envs(plan.kubernetes.as_ref().map(|file| ("SSL_CERT_FILE", file.with_file_name("ca.pem"))));
+        let command = delays::wrap(delays, peer, command);
         processes.start_server(format!("OpenBao's {name}"), command, &directory.join(format!("{name}.log")))?;
     }
     Ok(())
 }
 
 /// The audit file's path is relative: the settings of the first server hold for all, and each has a directory of its own.
-fn settings(directory: &Path, addresses: &[(String, String)], at: usize) -> String {
+fn settings(directory: &Path, addresses: &[(String, String)], at: usize, delays: Option<&Delays>) -> String {
     let (client, cluster) = &addresses[at];
     let (certificate, key) = (directory.join("certificate.pem"), directory.join("key.pem"));
     let others = addresses.iter().enumerate().filter(|(other, _)| *other != at);
@@ -95,7 +100,7 @@ fn settings(directory: &Path, addresses: &[(String, String)], at: usize) -> Stri
 {joins}}}
 listener "tcp" {{
   address = "{client}"
-  cluster_address = "{cluster}"
+  cluster_address = "{listen}"
   tls_cert_file = {certificate:?}
   tls_key_file = {key:?}
 }}
@@ -113,12 +118,13 @@ audit "file" "file" {{
 log_level = "error"
 "#,
         number = at + 1,
+        listen = delays::listen_address(delays, cluster),
         seal = directory.join("seal.key").display(),
     )
 }
 
-/// Makes a cluster of the servers, with the first as the active one: a caller, a machine, and all secrets.
-pub(super) async fn found(first: &Api, count: usize, processes: &mut Processes) -> Result<Arc<Credentials>, Fault> {
+/// Makes a cluster of the servers, with the first as the active one: a caller, a machine, and all secrets. Also returns root's connection.
+pub(super) async fn found(first: &Api, count: usize, processes: &mut Processes) -> Result<(Arc<Credentials>, Api), Fault> {
     let keys = json!({ "recovery_shares": 1, "recovery_threshold": 1 });
     let founded: Founded =
         processes.answered("found a cluster of OpenBao", async || first.write("sys/init", &keys).await).await?;
@@ -130,7 +136,7 @@ pub(super) async fn found(first: &Api, count: usize, processes: &mut Processes) 
         if voters == count { Ok(()) } else { Err(format!("{voters} of {count} servers have a vote")) }
     };
     processes.answered("wait until all servers of OpenBao have a vote", all_vote).await?;
-    populate(&root, processes).await
+    Ok((populate(&root, processes).await?, root))
 }
 
 /// Creates a caller, a machine and all secrets through the Vault API.

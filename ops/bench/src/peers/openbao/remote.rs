@@ -1,0 +1,51 @@
+//! Whole tasks with OpenBao: concurrent calls on one HTTP/2 connection. HTTP/1.1 would need two more round trips for each further connection.
+
+use futures::future::try_join_all;
+use serde_json::json;
+
+use super::{
+    OpenBao,
+    api::Api,
+    calls::{LoggedIn, read_value, store},
+    servers::header,
+};
+use crate::{
+    peers::{
+        kubernetes::ROLE,
+        tasks::{RemoteClient, Secret},
+    },
+    stage::{http::Http, seed::at_once},
+};
+
+pub(in crate::peers) struct RemoteOpenBao<'a> {
+    pub(in crate::peers) cluster: &'a OpenBao,
+    /// The relay to each server.
+    pub(in crate::peers) urls: &'a [String],
+    pub(in crate::peers) writes_in_flight: usize,
+}
+
+impl RemoteOpenBao<'_> {
+    fn connect(&self, node: usize) -> Result<Api, String> {
+        let client = Http::Two.client(&self.cluster.certificate).map_err(|fault| fault.to_string())?;
+        Ok(Api::new(client, &self.urls[node]))
+    }
+}
+
+impl RemoteClient for RemoteOpenBao<'_> {
+    async fn log_in_and_read(&self, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<Vec<Vec<u8>>, String> {
+        let api = self.connect(node)?;
+        let login: LoggedIn = match jwt {
+            Some(jwt) => api.write("auth/kubernetes/login", &json!({ "role": ROLE, "jwt": jwt })).await?,
+            None => api.write("auth/approle/login", &self.cluster.client.credentials.machine).await?,
+        };
+        let api = api.with_token(&header(&login.auth.client_token).map_err(|fault| fault.to_string())?);
+        let values = try_join_all(secrets.iter().map(|secret| read_value(&api, secret.path()))).await?;
+        Ok(values.into_iter().map(String::into_bytes).collect())
+    }
+
+    async fn import(&self, node: usize, secrets: &[Secret]) -> Result<(), String> {
+        let api = &self.connect(node)?.with_token(&self.cluster.client.credentials.token);
+        let writes = secrets.iter().map(|secret| async move { store(api, &secret.path(), &secret.value).await });
+        at_once(self.writes_in_flight, writes).await
+    }
+}
