@@ -111,11 +111,15 @@ async fn five_hundred_readers_are_told_only_of_the_secrets_they_name_and_only_wh
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_minority_sends_no_heartbeat_even_if_it_includes_the_leader() {
+async fn a_minority_with_the_leader_ends_watches_of_named_secrets_but_not_of_folders() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 5);
     cluster.start_all();
     let leader = cluster.ready().await;
+    let at_leader = cluster.client(Some(leader)).await;
+    let after_index = put(&at_leader, "a").await;
+    let request = v1::WatchRequest { prefix: "quiet/".into(), after_index, ..watch() };
+    let mut folder = at_leader.secrets().watch(request).await.unwrap();
     let mut watches = Vec::new();
     for node in [leader, (leader + 1) % 5] {
         let client = cluster.client(Some(node)).await;
@@ -129,5 +133,8 @@ async fn a_minority_sends_no_heartbeat_even_if_it_includes_the_leader() {
     (2..5).for_each(|offset| cluster.kill((leader + offset) % 5));
     for (_, events) in &mut watches {
         assert_eq!(events.next().await.unwrap().unwrap_err().code, Code::Unavailable);
+    }
+    for _ in 0..2 {
+        assert!(folder.next().await.unwrap().unwrap().progress);
     }
 }

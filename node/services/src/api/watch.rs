@@ -8,7 +8,6 @@ use node_core::status::Refused;
 use node_domain::areas::AreaEvent;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::operation::FOLDERS_LEVEL;
 use node_domain::policy::{Asking, Capability};
 use node_domain::state::Sight;
 use node_domain::{Event, Rejection};
@@ -170,8 +169,8 @@ impl Watch {
 
     /// A node that is cut off would miss changes, and its heartbeats would keep cached values alive.
     async fn check_quorum(&self) -> Result<(), Refused> {
-        // An older leader cannot be asked. Clients rely only on watches of named secrets, which need this level.
-        if self.door.view().state.members().level() < FOLDERS_LEVEL {
+        // A folder's heartbeats confirm nothing. Released programs rely on its watch to outlast an outage, in which none can be opened.
+        if self.scope.paths.is_empty() {
             return Ok(());
         }
         let conduit = &self.door.conduit;
