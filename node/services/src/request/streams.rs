@@ -16,6 +16,8 @@ use tokio::sync::Semaphore;
 
 /// Watches of one principal, unless a limit is set: enough for 500 replicas with 8 worker processes each.
 const WATCHES_DEFAULT: usize = 4096;
+/// An operator may never have chosen the limit that refuses a watch.
+const UNSET_ADVICE: &str = ". Earlier kits set it to 64 in holdfast.toml; remove it on every node to allow 4,096 watches";
 /// A watch counts once more for so many bytes of paths, so those of one principal take 64 MiB at most.
 const WATCH_BYTES: usize = 16 << 10;
 /// Watches that read the journal at once. Each holds a block of it meanwhile.
@@ -69,26 +71,26 @@ impl Streams {
     }
 
     fn open_of(&self, whose: Whose) -> Result<OpenStream, Rejection> {
-        self.common.take(whose, 1)
+        self.common.take(whose, 1, "")
     }
 
     fn open_watch_of(&self, whose: Whose, bytes: usize) -> Result<OpenStream, Rejection> {
         match &self.watches {
-            Some(watches) => watches.take(whose, 1 + bytes / WATCH_BYTES),
-            None => self.open_of(whose),
+            Some(watches) => watches.take(whose, 1 + bytes / WATCH_BYTES, ""),
+            None => self.common.take(whose, 1, UNSET_ADVICE),
         }
     }
 }
 
 impl Budget {
-    fn take(&self, whose: Whose, weight: usize) -> Result<OpenStream, Rejection> {
+    fn take(&self, whose: Whose, weight: usize, advice: &str) -> Result<OpenStream, Rejection> {
         let mut open = self.open.lock();
         let count = open.get(&whose).copied().unwrap_or(0);
         if count + weight > self.most {
             metrics::counter!("holdfast_streams_refused_total").increment(1);
             return Err(Rejection::Limit(format!(
                 "{} has {count} open streams on this node already: close one, use another node, or raise \
-                 limits.streams_per_principal",
+                 limits.streams_per_principal{advice}",
                 whose.name()
             )));
         }
@@ -137,6 +139,8 @@ mod tests {
             let mut open: Vec<_> = std::iter::from_fn(|| streams.open_watch_of(principal("ana"), bytes).ok()).collect();
             assert_eq!(open.len(), most);
             assert_eq!(streams.open_of(principal("ana")).is_ok(), streams_per_principal.is_none());
+            let refused = streams.open_watch_of(principal("ana"), bytes).err().unwrap().to_string();
+            assert_eq!(refused.contains("Earlier kits set it to 64"), streams_per_principal.is_some(), "{refused}");
             open.pop();
             assert!(streams.open_watch_of(principal("ana"), bytes).is_ok());
         }
