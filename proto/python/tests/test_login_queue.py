@@ -14,6 +14,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from testkit import Cluster
 
+import holdfast
+
 ACCOUNT, SLOTS = "system:serviceaccount:shop:web", 64
 PARTS = ({"alg": "RS256"}, {"sub": ACCOUNT, "exp": int(time.time()) + 86400}, "signature")
 JWT = ".".join(base64.urlsafe_b64encode(json.dumps(part).encode()).decode().rstrip("=") for part in PARTS)
@@ -131,6 +133,19 @@ def test_an_overloaded_api_causes_no_failed_login(api, cluster):
     assert "429 Too Many Requests" in cluster.log(1).read_text()
     api.failures = [429, 503]
     api.log_in_by_cli()
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_the_sdk_keeps_its_connection_and_waits_in_the_queue(api, cluster, relay, nodes):
+    login, timeouts = holdfast.JwtLogin(f"{api.mount}.web", JWT), []
+    with holdfast.Client([relay.address] * nodes, ca_file=cluster.ca_file, login=login, timeout=30) as client:
+        transport = client._api.transport
+        send, node = transport.runtime.send, transport.nodes.preferred
+        transport.runtime.send = lambda request: timeouts.append(request.timeout) or send(request)
+        api.failures = [429, 503]
+        client.request("GET", "/tokens/self")
+        assert (len(relay._sockets), transport.nodes.preferred, api.failures) == (2, node, [])
+        assert timeouts[0] == pytest.approx(30 if nodes == 1 else 20, abs=2)
 
 
 def test_a_connection_is_reused_until_it_breaks_or_the_mount_changes(api, other):

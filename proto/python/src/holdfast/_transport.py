@@ -23,6 +23,11 @@ _log = logging.getLogger("holdfast")
 _BACKOFF_SECONDS_MIN = 0.02
 _BACKOFF_SECONDS_MAX = 0.5
 _RETRIED_STATUSES = (429, 502, 503, 504)
+# These logins wait in a node's queue for an identity provider or a password check.
+_QUEUED_LOGINS = ("/login/jwt", "/login/password")
+_BUSY_LOGIN = "too busy to verify the login"
+# Under load, a node closes a connection after 16 unauthenticated requests in a row.
+_BUSY_LOGIN_SECONDS = (0.25, 2.0)
 
 
 def user_agent(script: str) -> str:
@@ -213,8 +218,7 @@ class Transport:
     ) -> T:
         addresses, headers, is_change = self.settings.addresses, request.headers, request.method != "GET"
         deadline = time.monotonic() + timeout
-        # A node that hangs must leave time for the others.
-        share = timeout / min(len(addresses), 3)
+        busy_backoff = Backoff(*_BUSY_LOGIN_SECONDS)
         failures: dict[str, NetworkError | _Problem] = {}
         maybe_done, backoff, attempts = False, Backoff(_BACKOFF_SECONDS_MIN, _BACKOFF_SECONDS_MAX), 0
         while True:
@@ -222,7 +226,7 @@ class Transport:
                 raise SecretsManagementError("the client is closed", reason="closed", outcome_unknown=maybe_done and is_change)
             node, pause = self.nodes.preferred if attempts else self.nodes.first(), 0.0
             url = f"{addresses[node]}/api/v1{request.url}"
-            limit = request.timeout or max(min(share, deadline - time.monotonic()), _BACKOFF_SECONDS_MIN)
+            limit = request.timeout or _attempt_timeout(request.url, len(addresses), timeout, deadline - time.monotonic())
             _log.debug("%s %s (request %s)", request.method, url, headers["idempotency-key"])
             try:
                 return await attempt(Request(request.method, url, self.timelines.add_to(headers), request.body, limit), node)
@@ -243,7 +247,10 @@ class Transport:
                 failures[addresses[node]] = problem
                 maybe_done |= document.get("outcome") == "unknown" or document["status"] in (502, 504)
                 pause = document.get("retry_after_ms", 0) / 1000
-                if len(addresses) == 1 and not pause:
+                if _BUSY_LOGIN in document.get("detail", ""):
+                    # Keep the node and the connection: pods behind one address share a limit on TLS handshakes.
+                    pause, headers = max(pause, busy_backoff.next()), request.headers
+                elif len(addresses) == 1 and not pause:
                     # Behind a load balancer, only a new connection reaches another node.
                     headers = {**headers, "connection": "close"}
             if not pause:
@@ -258,6 +265,14 @@ class Transport:
             if request.url.startswith("/login/"):
                 # The cluster does not repeat the answer to a login, so each attempt is a request of its own.
                 headers = {**headers, "idempotency-key": _request_id()}
+
+
+def _attempt_timeout(target: str, nodes: int, timeout: float, remaining: float) -> float:
+    """A node that hangs must leave time for two others. A login gets most of it, as a new attempt loses its place in line."""
+    share = timeout / min(nodes, 3)
+    if nodes > 1 and target in _QUEUED_LOGINS:
+        share = max(remaining * 2 / 3, share / 2)
+    return max(min(share, remaining), _BACKOFF_SECONDS_MIN)
 
 
 def _request(method: str, target: str, body: Mapping[str, Any] | None, token: str | None, timeout: float) -> Request:
