@@ -9,6 +9,8 @@ use tokio::time::Instant;
 
 /// The slowest upload that is allowed for: 1 Mbit/s.
 const UPLOAD_BYTES_PER_MS: u64 = 125;
+/// Added to each request for its headers, and for the time that a busy node needs to accept it: 4 ms.
+const REQUEST_OVERHEAD_BYTES: usize = 500;
 
 /// What has been measured on one connection.
 pub(crate) struct LinkSpeed {
@@ -57,7 +59,7 @@ impl LinkSpeed {
     }
 
     pub(crate) fn begin_upload(&self, bytes: usize) -> Upload<'_> {
-        let mut state = self.state();
+        let (bytes, mut state) = (bytes + REQUEST_OVERHEAD_BYTES, self.state());
         state.in_flight_bytes += bytes;
         Upload { speed: self, bytes, queued_bytes: state.in_flight_bytes, began: Instant::now() }
     }
