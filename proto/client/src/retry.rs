@@ -128,15 +128,3 @@ fn says(status: &Status, (name, word): (&str, &str)) -> bool {
 pub(crate) fn wait(attempt: u32) -> Duration {
     RETRY.delay(attempt.saturating_sub(1))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn overload_is_retried_and_a_limit_on_failed_logins_is_not() {
-        let busy = Status::resource_exhausted("this node is checking too many passwords at once: try again in 1000 ms");
-        assert!(may_help(&busy) && !leaves_outcome_unknown(&busy));
-        assert!(!may_help(&Status::resource_exhausted("no valid token or login was given, and too many such requests")));
-    }
-}

@@ -127,3 +127,10 @@ fn loopback_and_every_common_form_of_no_proxy_bypass_the_proxy() {
     assert!(!uses("192.0.2.7", "192.0.2.0/24") && !uses("192.0.2.7", "*") && !uses("[2001:db8::1]", "[2001:db8::1]:7100"));
     assert!(!uses("localhost", "") && !uses("127.0.0.2", "") && !uses("[::1]", ""));
 }
+
+#[test]
+fn overload_is_retried_and_a_limit_on_failed_logins_is_not() {
+    let busy = Status::resource_exhausted("this node is checking too many passwords at once: try again in 1000 ms");
+    assert!(may_help(&busy) && !leaves_outcome_unknown(&busy));
+    assert!(!may_help(&Status::resource_exhausted("no valid token or login was given, and too many such requests")));
+}
