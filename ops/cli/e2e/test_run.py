@@ -146,7 +146,7 @@ class Watching(Case):
         program = "sh -c 'echo $0 $KEY $MORE; while [ -d $HOME ] && kill -0 $PPID; do sleep 0.1; done'"
         self.spawn(f"holdfast run --env-file a.env --watch -- {program} alone", HOLDFAST_TOKEN=token)
         self.spawn(f"holdfast run --env-file a.env --prefix $APP/folder --watch -- {program} both", HOLDFAST_TOKEN=token)
-        self.spawn("holdfast watch --secret $APP/key --after-seq 1", HOLDFAST_TOKEN=token)
+        self.spawn("holdfast watch --path $APP/key --after-seq 1", HOLDFAST_TOKEN=token)
         self.expect("log", "alone one")
         self.expect("log", "both one a")
         self.put("key", "two")
@@ -154,4 +154,4 @@ class Watching(Case):
             self.expect("log", line)
         self.put("folder/more", "b")
         self.expect("log", "both two b")
-        self.fails(4, "may not read", "holdfast watch --secret $APP/key --secret $APP/other", HOLDFAST_TOKEN=token)
+        self.fails(4, "may not read", "holdfast watch --path $APP/key --path $APP/other", HOLDFAST_TOKEN=token)

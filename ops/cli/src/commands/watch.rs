@@ -22,7 +22,7 @@ pub(crate) struct Watch {
     prefix: Option<String>,
     /// Watch these secrets instead; `read` is enough.
     #[arg(long, value_name = "PATH", conflicts_with = "prefix")]
-    secret: Vec<String>,
+    path: Vec<String>,
     /// Start with the changes after this record.
     #[arg(long, value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
     after: u64,
@@ -32,12 +32,12 @@ impl Watch {
     /// Follows the changes, whichever nodes are restarted meanwhile.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = match self.prefix.as_ref().or(self.secret.first()) {
+        let (environment, path) = match self.prefix.as_ref().or(self.path.first()) {
             Some(text) => located(session, &client, text).await?,
             None => (session.environment()?, session.project_folder()?.unwrap_or_default()),
         };
         let mut paths = Vec::new();
-        for text in &self.secret {
+        for text in &self.path {
             let (named, secret) = located(session, &client, text).await?;
             if named != environment {
                 let why = format!("the first secret is in {environment}");
