@@ -35,7 +35,10 @@ fn read_golden(name: &str) -> Vec<(String, String)> {
 pub(crate) fn assert_golden(name: &str, lines: &[(String, String)]) {
     if std::env::var_os("HOLDFAST_BLESS").is_some_and(|set| set == "1") {
         let text: String = lines.iter().map(|(name, text)| format!("{name}: {text}\n")).collect();
-        std::fs::write(file(name), text).expect("the golden file can be written");
+        // The CLI includes one of these files, and is rebuilt whenever that is written.
+        if !std::fs::read_to_string(file(name)).is_ok_and(|stored| stored == text) {
+            std::fs::write(file(name), text).expect("the golden file can be written");
+        }
         return;
     }
     let golden = read_golden(name);
