@@ -123,8 +123,7 @@ async fn a_minority_with_the_leader_ends_watches_of_named_secrets_but_not_of_fol
     let mut watches = Vec::new();
     for node in [leader, (leader + 1) % 5] {
         let client = cluster.client(Some(node)).await;
-        let start = put(&client, "a").await;
-        let events = client.secrets().watch_paths(named(start)).await.unwrap();
+        let events = client.secrets().watch_paths(named(after_index)).await.unwrap();
         watches.push((client, events));
     }
     for (_, events) in &mut watches {
