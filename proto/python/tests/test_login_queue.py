@@ -28,6 +28,8 @@ class Review(BaseHTTPRequestHandler):
         api = self.server
         self.rfile.read(int(self.headers["content-length"]))
         api.connections.add(self.client_address)
+        if self.client_address in api.dropped:
+            return
         api.arrived.release()
         api.answers.wait()
         status = api.failures.pop() if api.failures else 201
@@ -49,6 +51,7 @@ class Api(ThreadingHTTPServer):
     def __init__(self, cluster):
         super().__init__(("127.0.0.1", 0), Review)
         self.cluster, self.mount, self.connections, self.failures = cluster, f"k{self.server_port}", set(), []
+        self.dropped = set()
         self.arrived, self.answers = threading.Semaphore(0), threading.Event()
         self.answers.set()
         self.trust = ssl.create_default_context(cafile=cluster.ca_file)
@@ -156,3 +159,9 @@ def test_a_connection_is_reused_until_it_breaks_or_the_mount_changes(api, other)
     assert api.log_in() == 503
     api.configure(other.server_port, other.ca)
     assert api.log_in() == 200 and other.connections
+
+
+def test_a_silently_dropped_connection_fails_no_login(api):
+    assert api.log_in() == 200
+    api.dropped = set(api.connections)
+    assert [api.log_in(), api.log_in(), len(api.connections)] == [200, 200, 2]

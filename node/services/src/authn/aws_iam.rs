@@ -68,10 +68,11 @@ impl Sts {
         check_address(&url).map_err(Failure::Unavailable)?;
         let _slot = sets.providers.turns.wait(&url, waiter).await.map_err(Failure::Busy)?;
         let post = |http: &reqwest::Client| http.post(url.as_str()).headers(headers.clone()).body(form.clone());
-        let answer = sets.providers.send((url.as_str(), ""), waiter.finish_by, post).await.map_err(|why| match why {
-            NoAnswer::Failed(cause) => Failure::Unavailable(cause),
-            overload => Failure::Busy(Busy::report(&url, &overload.to_string())),
-        })?;
+        let answer =
+            sets.providers.send_idempotent((url.as_str(), ""), waiter.finish_by, post).await.map_err(|why| match why {
+                NoAnswer::Failed(cause) => Failure::Unavailable(cause),
+                overload => Failure::Busy(Busy::report(&url, &overload.to_string())),
+            })?;
         let identity =
             reply::parse(answer.status.as_u16(), &String::from_utf8_lossy(&answer.body)).map_err(|failure| match failure {
                 Failure::Unavailable(code) if code.starts_with("Throttling") => Failure::Busy(Busy::report(&url, &code)),

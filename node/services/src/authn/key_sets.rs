@@ -168,7 +168,7 @@ impl KeySets {
 
     async fn get(&self, url: &str, ca_pem: &str, deadline: Instant) -> Result<Vec<u8>, NoAnswer> {
         check_address(url).map_err(NoAnswer::Failed)?;
-        let answer = self.providers.send((url, ca_pem), deadline, |http| http.get(url)).await?;
+        let answer = self.providers.send_idempotent((url, ca_pem), deadline, |http| http.get(url)).await?;
         Ok(answer.success()?.to_vec())
     }
 

@@ -4,10 +4,12 @@
 
 use super::turns::{OVERLOAD_PAUSE, Turns};
 use crate::outgoing::{Outgoing, chain};
+use futures::future::select;
 use parking_lot::Mutex;
 use reqwest::{Certificate, Client, RequestBuilder, Response, StatusCode};
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -15,6 +17,8 @@ use zeroize::Zeroizing;
 
 /// The time limit for connecting, and for a request that a login can do without.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
+/// After this much silence, a reused connection may be dead. It leaves most of [`TIMEOUT`] for a new one.
+const HEDGE_AFTER: Duration = Duration::from_secs(2);
 /// Logins that one Kubernetes API or STS endpoint verifies at the same time.
 const REQUESTS_MAX: usize = 64;
 /// How long a pool is used. Changes to DNS and to the system's CAs apply after this time, or after a failed request.
@@ -38,6 +42,8 @@ type PoolKey = (String, blake3::Hash, Option<blake3::Hash>);
 struct Pool {
     created: Instant,
     client: OnceCell<Client>,
+    /// Until then it has no connection to reuse.
+    has_answered: AtomicBool,
 }
 
 /// A complete response.
@@ -88,7 +94,10 @@ impl Providers {
             let answer = loop {
                 let (pool, client, is_reused) = self.client(url, ca_pem).await.map_err(NoAnswer::Failed)?;
                 let failure = match tokio::time::timeout_at(deadline, Box::pin(exchange(build(&client)))).await {
-                    Ok(Ok(answer)) => break answer,
+                    Ok(Ok(answer)) => {
+                        pool.has_answered.store(true, Ordering::Relaxed);
+                        break answer;
+                    }
                     Ok(Err(cause)) => NoAnswer::Failed(cause),
                     // A short deadline says nothing about the connections.
                     Err(_) if began.elapsed() < TIMEOUT => return Err(NoAnswer::Late),
@@ -108,9 +117,41 @@ impl Providers {
         }
     }
 
+    /// As [`send`](Self::send), for a request that the server may receive twice.
+    ///
+    /// A failover or a firewall can drop a connection silently, which must not count as an unreachable server. So a late request is
+    /// also sent on a new connection (hedging). The first one continues, because the server may only be slow.
+    pub(super) fn send_idempotent(
+        &self,
+        (url, ca_pem): (&str, &str),
+        deadline: Instant,
+        build: impl Fn(&Client) -> RequestBuilder + Send + Sync,
+    ) -> impl Future<Output = Result<Answer, NoAnswer>> + Send {
+        let began = Instant::now();
+        async move {
+            let origin = origin_of(url).map_err(NoAnswer::Failed)?;
+            let may_reuse = self.has_connections(&origin);
+            let mut first = Box::pin(self.send((url, ca_pem), deadline, &build));
+            if !may_reuse {
+                return first.await;
+            }
+            if let Ok(result) = tokio::time::timeout(HEDGE_AFTER, &mut first).await {
+                return result;
+            }
+            self.pools.lock().retain(|key, pool| key.0 != origin || pool.created > began);
+            let second = Box::pin(self.send((url, ca_pem), deadline, &build));
+            let (result, other) = select(first, second).await.factor_first();
+            if matches!(result, Err(NoAnswer::Failed(_))) { other.await } else { result }
+        }
+    }
+
+    fn has_connections(&self, origin: &str) -> bool {
+        self.pools.lock().iter().any(|(key, pool)| key.0 == origin && pool.has_answered.load(Ordering::Relaxed))
+    }
+
     /// The pool for a server, its client, and whether that was used before.
     async fn client(&self, url: &str, ca_pem: &str) -> Result<(Arc<Pool>, Client, bool), String> {
-        let origin = reqwest::Url::parse(url).map_err(|error| error.to_string())?.origin().ascii_serialization();
+        let origin = origin_of(url)?;
         let authorities = Certificate::from_pem_bundle(ca_pem.as_bytes()).unwrap_or_default();
         let outgoing = if authorities.is_empty() { self.outgoing.clone() } else { self.outgoing.without_ca() };
         let node_cas = outgoing.ca_digest().await?;
@@ -126,13 +167,17 @@ impl Providers {
         if let Some(pool) = pools.get(&key) {
             return pool.clone();
         }
-        let pool = Arc::new(Pool { created: Instant::now(), client: OnceCell::new() });
+        let pool = Arc::new(Pool { created: Instant::now(), client: OnceCell::new(), has_answered: AtomicBool::new(false) });
         // Beyond the limit, it serves one request.
         if pools.len() < POOLS_MAX {
             pools.insert(key, pool.clone());
         }
         pool
     }
+}
+
+fn origin_of(url: &str) -> Result<String, String> {
+    Ok(reqwest::Url::parse(url).map_err(|error| error.to_string())?.origin().ascii_serialization())
 }
 
 async fn new_client(outgoing: Outgoing, authorities: Vec<Certificate>) -> Result<Client, String> {

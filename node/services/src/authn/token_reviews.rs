@@ -54,7 +54,7 @@ pub(super) async fn review(
     let post = |http: &reqwest::Client| {
         http.post(url.as_str()).bearer_auth(credential).header("content-type", "application/json").body(asked.to_string())
     };
-    let answer = keys.providers.send((url.as_str(), ca_pem), deadline, post).await?;
+    let answer = keys.providers.send_idempotent((url.as_str(), ca_pem), deadline, post).await?;
     let body = match answer.status.as_u16() {
         401 => return Err(Unanswered::Unauthorized),
         403 => return Err(Unanswered::Forbidden),

@@ -175,8 +175,10 @@ pub(crate) async fn complete(
 
 async fn told_besides(sets: &KeySets, (place, ca_pem): (&str, &str), access: &str) -> Result<Map<String, Value>, NoAnswer> {
     check_address(place).map_err(NoAnswer::Failed)?;
-    let answer =
-        sets.providers.send((place, ca_pem), Instant::now() + TIMEOUT, |http| http.get(place).bearer_auth(access)).await?;
+    let answer = sets
+        .providers
+        .send_idempotent((place, ca_pem), Instant::now() + TIMEOUT, |http| http.get(place).bearer_auth(access))
+        .await?;
     serde_json::from_slice(answer.success()?).map_err(|_| NoAnswer::Failed("its response is not valid JSON".to_owned()))
 }
 
