@@ -13,7 +13,8 @@ scenario("quick: a value is nowhere in the browser until it is revealed, and lea
   await tab.logIn({ Token: cluster.root });
   const find = watch(tab);
 
-  // The search finds a text in each place. The request is denied, and its response quotes it.
+  // The search finds a text in each place.
+  await tab.page.route(`**/api/${decoy}`, (route) => route.fulfill({ body: decoy }));
   await tab.page.evaluate(async (text) => {
     document.body.append(Object.assign(document.createElement("input"), { value: text, title: text }));
     localStorage.setItem("decoy", text);
