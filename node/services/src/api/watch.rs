@@ -1,6 +1,7 @@
 //! Changes since an index and as they happen: read from the journal, so a watch misses nothing and repeats nothing.
 
 use crate::api::convert;
+use crate::request::change_feed::may_concern_watches;
 use crate::request::streams::OpenStream;
 use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
@@ -125,7 +126,9 @@ impl Watch {
                     turn = self.door.streams.journal_reads.acquire().await.ok();
                     let records = self.door.read_journal(cursor + 1, READ_RECORDS).await?;
                     let Some(last) = records.last().map(|last| last.seq) else { break };
-                    (records, last)
+                    // Hundreds of watches may resume at once, and must leave the runtime time for pings.
+                    let kept = raft::offload(move || Vec::from_iter(records.into_iter().filter(may_concern_watches))).await;
+                    (kept.map_err(|error| Refused::fault("read the journal", &error))?, last)
                 };
                 cursor = next;
                 has_missed_change |= records.iter().take_while(|record| record.seq <= began).any(changes_permissions);

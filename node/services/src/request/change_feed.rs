@@ -85,6 +85,12 @@ impl ChangeFeed {
     }
 }
 
+/// Whether the record is neither a read nor the opening of a watch.
+pub(crate) fn may_concern_watches(record: &StoredRecord) -> bool {
+    let ignored = [Operation::SecretRead as u16, Operation::SecretWatch as u16];
+    !Leaf::decode(&record.leaf).is_ok_and(|leaf| ignored.contains(&leaf.operation))
+}
+
 impl Recent {
     fn starting_after(seq: u64) -> Recent {
         Recent { after: seq, through: seq, records: VecDeque::new() }
@@ -101,8 +107,7 @@ impl Recent {
         let mut is_relevant = false;
         for record in records {
             self.through = record.seq;
-            let ignored = [Operation::SecretRead as u16, Operation::SecretWatch as u16];
-            if Leaf::decode(&record.leaf).is_ok_and(|leaf| ignored.contains(&leaf.operation)) {
+            if !may_concern_watches(&record) {
                 continue;
             }
             is_relevant = true;

@@ -4,7 +4,7 @@
 
 mod call;
 mod caller;
-mod change_feed;
+pub(crate) mod change_feed;
 mod context;
 mod edit;
 mod fingerprint;
