@@ -168,7 +168,24 @@ pub trait Asked {
 
     /// The recorded subject, unless it does not parse: then it may be a misplaced secret.
     fn quotable_subject(&self, operation: Operation) -> String {
-        node_domain::quoting::path_or_placeholder(&self.recorded_subject(operation)).to_owned()
+        use Operation as O;
+        let subject = self.recorded_subject(operation);
+        match operation {
+            // These name people or describe something, and need not be paths.
+            O::Wrap
+            | O::DrillReport
+            | O::TokenCreate
+            | O::AuditSeen
+            | O::PolicyGrant
+            | O::EntityPut
+            | O::EntityDelete
+            | O::EntityMerge
+            | O::EntityRead
+            | O::GroupPut
+            | O::GroupDelete
+            | O::GroupRead => node_domain::limits::cut(subject, node_domain::limits::PATH_BYTES_MAX),
+            _ => node_domain::quoting::path_or_placeholder(&subject).to_owned(),
+        }
     }
 
     /// As how many requests it counts.
