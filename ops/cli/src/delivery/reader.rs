@@ -163,9 +163,8 @@ impl Reader {
                     self.snapshot.secrets.insert(id.clone(), entry);
                 }
                 Err(refusal) => {
-                    // No change of the secret helps, and naming it would get the watch of all others refused.
                     if matches!(Code::from(refusal.code), Code::PermissionDenied | Code::InvalidArgument) {
-                        self.interest.secrets.remove(id);
+                        self.interest.denied.insert(id.clone());
                     }
                     self.refusals.insert(id.clone(), refusal);
                 }

@@ -69,11 +69,13 @@ impl Snapshot {
     }
 }
 
-/// What was asked for, including what was missing, but no secret that was denied.
+/// What was asked for, including what was refused or missing.
 #[derive(Default)]
 pub(crate) struct Interest {
     pub(crate) folders: BTreeSet<Folder>,
     pub(crate) secrets: BTreeSet<SecretId>,
+    /// Those of `secrets` that no watch may name: it would be refused for all others too.
+    pub(crate) denied: BTreeSet<SecretId>,
     /// For each environment, the journal index of the first read. A watch from there misses no change.
     pub(crate) first_index: BTreeMap<String, u64>,
     /// When the first of the values expires, which no watch reports.

@@ -149,7 +149,7 @@ fn until_expiry(interest: &Interest) -> Duration {
 /// The secrets that are in no folder that was listed.
 fn outside_folders<'a>(interest: &'a Interest, environment: &str) -> Vec<&'a SecretId> {
     let is_listed = |id: &SecretId| interest.folders.iter().any(|folder| folder.contains(environment, &id.path));
-    interest.secrets.iter().filter(|id| id.environment == environment && !is_listed(id)).collect()
+    interest.secrets.difference(&interest.denied).filter(|id| id.environment == environment && !is_listed(id)).collect()
 }
 
 /// Watches those secrets by name, for which `read` is enough, and the folders with them. `None` if only a folder can be watched.
@@ -178,7 +178,8 @@ async fn changed_in(
     expected: Option<Timeline>,
 ) -> Result<Option<Timeline>, ClientError> {
     let folders = || interest.folders.iter().filter(|folder| folder.environment == environment);
-    let paths = || interest.secrets.iter().filter(|id| id.environment == environment).map(|id| id.path.as_str());
+    let paths =
+        || interest.secrets.difference(&interest.denied).filter(|id| id.environment == environment).map(|id| id.path.as_str());
     let prefix = common_folder(folders().map(|folder| folder.prefix.as_str()).chain(paths())).to_owned();
     let is_by_name = opened.is_some();
     let mut events = match opened {
