@@ -13,7 +13,6 @@ use bytes::Bytes;
 use node_core::archive::{PastSearch, UnrestoredSearch};
 use node_domain::Rejection;
 use node_domain::operation::Operation;
-use node_domain::quoting::path_or_placeholder;
 use proto::v1;
 use std::sync::Arc;
 use storage::journal_index::Page;
@@ -61,8 +60,7 @@ impl AuditService {
     async fn admit_search(&self, call: Call<v1::QueryRequest>) -> Reply<(Request, v1::QueryRequest, Filter)> {
         let (caller, message) = self.0.receive(call, Operation::AuditQuery);
         let open = self.0.streams.open(&self.0.view(), &caller);
-        let command =
-            open.as_ref().map(|_| Self::command(caller.operation, path_or_placeholder(&message.subject))).map_err(Clone::clone);
+        let command = open.as_ref().map(|_| Self::command(caller.operation, &message.subject)).map_err(Clone::clone);
         let done = self.0.submit(&caller, &message, command).await?;
         let (mut filter, mut actor_gaps) = (Filter::parse(message.clone())?, Vec::new());
         if !["", UNAUTHENTICATED].contains(&message.actor.as_str()) {
