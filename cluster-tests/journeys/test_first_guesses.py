@@ -106,7 +106,8 @@ def log_in(dev):
 
 
 def set_up_the_project(dev):
-    dev.works(4, "CI= holdfast init", ("for the whole environment", ""))
+    advice = dev.is_advised(4, "holdfast init", 0, FOLDER="shop")
+    dev.types(next(command for command in advice if command.startswith("holdfast init")))
     (dev.folder / ".env").write_text("".join(f"{name}={value}\n" for name, value in DOTENV.items()))
     dev.works(5, "holdfast import .env")
     assert dev.values() == DOTENV

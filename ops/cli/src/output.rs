@@ -149,11 +149,6 @@ impl Output {
         self.raw(text.as_bytes())
     }
 
-    /// Whether a person is likely to answer an optional question.
-    pub(crate) fn is_interactive(&self) -> bool {
-        self.is_terminal && self.chosen.is_none() && !self.quiet && io::stdin().is_terminal() && io::stderr().is_terminal()
-    }
-
     /// A remark beside the answer, for people.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {

@@ -7,11 +7,9 @@ use serde_json::json;
 
 use crate::{
     exit::{Exit, Failure},
-    input::terminal,
-    output,
     resolver::check_text,
     secret_path::{folder, may_be_environment, project_folder, relative},
-    settings::{PROJECT_FILE, PROJECT_HEADER, Session, is_ci},
+    settings::{PROJECT_FILE, PROJECT_HEADER, Session},
 };
 
 const EXAMPLES: &str = "Examples:
@@ -40,10 +38,7 @@ pub(crate) struct Init {
 }
 
 impl Init {
-    pub(crate) fn run(mut self, session: &Session) -> Result<(), Failure> {
-        if self.folder.is_none() && self.prefix.is_empty() && !self.overwrite {
-            self.folder = ask_for_folder(session)?;
-        }
+    pub(crate) fn run(self, session: &Session) -> Result<(), Failure> {
         let what = format!("cannot write {PROJECT_FILE}");
         self.folder.iter().chain(&self.prefix).try_for_each(|text| check_text(text))?;
         let (environment, own) = match self.folder.as_deref().and_then(|text| text.split_once(':')) {
@@ -97,23 +92,6 @@ impl Init {
     }
 }
 
-/// Asks only at a terminal, without flags, and for a new file. `None` is the whole environment.
-fn ask_for_folder(session: &Session) -> Result<Option<String>, Failure> {
-    let file = std::path::absolute(PROJECT_FILE)?;
-    let is_scripted = session.yes || is_ci() || session.environment_flag().is_some() || !session.out.is_interactive();
-    if is_scripted || file.symlink_metadata().is_ok() {
-        return Ok(None);
-    }
-    let suggested = directory_name(&file).unwrap_or_else(|| "app/".to_owned());
-    output::to_stderr(&format!("Folder for this project's secrets, or / for the whole environment [{suggested}]:"));
-    let answer = terminal::read_visible()?.filter(|answer| answer != "/");
-    Ok(answer.map(|answer| if answer.is_empty() { suggested } else { answer }))
-}
-
-fn directory_name(file: &Path) -> Option<String> {
-    project_folder(file.parent()?.file_name()?.to_str()?)
-}
-
 /// Without a folder, the file has no setting that 0.4.0 refuses. JSON's strings and lists are valid TOML.
 fn contents(environment: &str, own: Option<&str>, prefixes: &[String]) -> String {
     let listed = if prefixes.is_empty() { String::new() } else { format!("prefixes = {}\n", json!(prefixes)) };
@@ -123,7 +101,7 @@ fn contents(environment: &str, own: Option<&str>, prefixes: &[String]) -> String
 
 /// Suggests the last prefix as the project's folder, or else the name of the directory.
 fn advice(file: &Path, environment: &str, prefixes: &[String]) -> String {
-    let directory = directory_name(file);
+    let directory = file.parent().and_then(Path::file_name).and_then(|name| project_folder(name.to_str()?));
     let (own, others) = match prefixes.split_last() {
         Some((last, others)) => (last.as_str(), others),
         None => (directory.as_deref().unwrap_or("FOLDER"), prefixes),
