@@ -31,23 +31,17 @@ pub(super) async fn is_listed(
         return Ok(None);
     }
     let names = [path, with_version(path).map_or(path, |(path, _)| path)];
-    let mut request = v1::ListRequest {
+    let request = v1::ListRequest {
         environment: environment.to_owned(),
         prefix: parent.to_owned(),
         include_deleted: true,
         ..Default::default()
     };
-    loop {
-        let page = match client.secrets().list(request.clone()).await {
-            Err(error) if error.code == Code::PermissionDenied => return Ok(None),
-            page => page.doing(|| format!("list the secrets of {environment}"))?,
-        };
-        let is_found = page.entries.iter().any(|entry| names.contains(&entry.path.trim_end_matches('/')));
-        if is_found || page.next_cursor.is_empty() {
-            return Ok(Some(is_found));
-        }
-        request.cursor = page.next_cursor;
-    }
+    let listed = match client.secrets().list_all(request).await {
+        Err(error) if error.code == Code::PermissionDenied => return Ok(None),
+        listed => listed.doing(|| format!("list the secrets of {environment}"))?,
+    };
+    Ok(Some(listed.entries.iter().any(|entry| names.contains(&entry.path.trim_end_matches('/')))))
 }
 
 /// For a caller who may write but not list. A write that expects an impossible version always fails, and its error names the current one.
