@@ -2,19 +2,19 @@
 //!
 //! What lies around the node is handed to it ([`Ambient`]); tests boot the same function with another.
 
-mod founding;
-mod mending;
-mod parts;
+mod bootstrap;
+mod components;
+mod self_repair;
 mod tasks;
 
 use crate::serve::{self, Serving};
-use node_core::ambient::failed;
-pub use node_core::ambient::{Ambient, BootError};
 use node_core::backups::Saving;
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
 use node_core::clock::jump_file::JumpFile;
 use node_core::config::Config;
+use node_core::data_dir::startup_repair::Rescue;
+use node_core::data_dir::{Local, Opened, open_local, open_stores};
 use node_core::engine::Published;
 use node_core::engine::digests::Digests;
 use node_core::engine::materializer::Materializer;
@@ -25,22 +25,22 @@ use node_core::gate::Gate;
 use node_core::leadership;
 use node_core::members::RingProof;
 use node_core::members::greetings::Greetings;
-use node_core::members::silence::Silence;
+use node_core::members::liveness::Silence;
 use node_core::members::standby::Standbys;
 use node_core::network;
-use node_core::opening::rescue::Rescue;
-use node_core::opening::{Local, Opened, open_local, open_stores};
 use node_core::paused_archiver::PausedArchiver;
+use node_core::platform::failed;
+pub use node_core::platform::{Ambient, BootError};
 use node_core::repair::peers::RepairPeers;
 use node_core::restore::{promote, undo_promotion};
-use node_core::seal::desk::read_seal;
 use node_core::seal::kms::Keeper;
+use node_core::seal::manager::read_seal;
 use node_core::seal::peers::Peers;
-use node_core::seal::unsealing::by_itself;
+use node_core::seal::unseal::by_itself;
 use node_core::seal::{Custody, Rotation, SealDesk, Unsealed};
 use node_services::api::Services;
 use node_services::health::Health;
-use node_services::health::port::Board;
+use node_services::health::endpoints::Board;
 use node_services::tasks::Managed;
 use raft::transport::grpc::{GrpcTransport, PeerChannels, PeerListener, PeerTrust};
 use raft::{Replica, Role};
@@ -176,38 +176,50 @@ impl Node {
         let proposer = Proposer::new(replica.clone(), published.clone(), clock.clone(), awaited.clone());
         tasks::decide_while_leading(proposer, submissions, &mut others);
         tasks::watch(&mut others, &opened.materializer, &opened.stores);
-        let backups = parts::open_backups(&config, &ambient, &local, &opened, &replica, &channels)?;
+        let backups = components::open_backups(&config, &ambient, &local, &opened, &replica, &channels)?;
         let greetings = Greetings::new((&config, &ambient.disk, &published), &local.sealing, &clock, &replica, &channels);
-        let (holdings, standbys) = (parts::holdings(&local, &opened), Standbys::new(&replica, &published, &channels));
-        let promoter = parts::promoter(&config, &ambient, &opened, &replica, &channels, &gate);
-        let routes =
-            parts::peer_routes((&greetings, &standbys), &desk, (&holdings, seal_desk.keeper()), &opened, &backups, &promoter);
-        parts::serve_others(&mut others, peer_listener, trust, routes, stop_peers.clone());
-        let conduit = parts::open_conduit(&replica, &channels, &published, desk, tasks::keep_contact(&replica, &mut others));
+        let (holdings, standbys) = (components::holdings(&local, &opened), Standbys::new(&replica, &published, &channels));
+        let promoter = components::promoter(&config, &ambient, &opened, &replica, &channels, &gate);
+        let routes = components::peer_routes(
+            (&greetings, &standbys),
+            &desk,
+            (&holdings, seal_desk.keeper()),
+            &opened,
+            &backups,
+            &promoter,
+        );
+        components::serve_others(&mut others, peer_listener, trust, routes, stop_peers.clone());
+        let conduit = components::open_conduit(&replica, &channels, &published, desk, tasks::keep_contact(&replica, &mut others));
         let helpers = RepairPeers::new(channels.clone(), replica.clone());
-        let door = parts::open_door(&config, &ambient, &local, &opened, (conduit, helpers), &gate, &backups);
+        let door = components::open_door(&config, &ambient, &local, &opened, (conduit, helpers), &gate, &backups);
         door.authn.learn_clients(certificates.client());
-        parts::start_fencing((&config, &ambient), (&opened, &door), (&replica, &channels, &promoter), &mut others).await?;
-        founding::found_if_new(&config, &ambient, &local, &replica, &door, &mut others, &stop_peers)?;
+        components::start_fencing((&config, &ambient), (&opened, &door), (&replica, &channels, &promoter), &mut others).await?;
+        bootstrap::found_if_new(&config, &ambient, &local, &replica, &door, &mut others, &stop_peers)?;
         let (peers, engine) = (Peers::new(replica.clone(), channels), door.engine.clone());
         let rotation = Arc::new(Rotation::new(holdings, peers, replica.clone(), engine.clone(), seal_desk.keeper().clone()));
         tasks::watch_logs(&config, &ambient, &replica, (acknowledged, engine.clone()), &mut others);
         node_services::tasks::start(Managed::new(&engine, &replica, &rotation, &config), &mut others, &stop_clients);
         tasks::keep_time_and_places(&config, &ambient, greetings.clone(), &clock, &mut others, &stop_peers);
         let features = tasks::start_features(&config, (&ambient, &local), &replica, &door, &mut others, &stop_peers)?;
-        let saving = parts::open_saving(&config, &local, backups, &door);
-        let health =
-            parts::open_health((&config, &clock), &opened, (&door, &features), (&greetings, &standbys, &saving), &certificates);
+        let saving = components::open_saving(&config, &local, backups, &door);
+        let health = components::open_health(
+            (&config, &clock),
+            &opened,
+            (&door, &features),
+            (&greetings, &standbys, &saving),
+            &certificates,
+        );
         tasks::watch_standbys(&standbys, awaited, &engine, &mut others, &stop_peers);
         tasks::start_managers(&ambient, &replica, &door, (&health, &silence), &mut others, &stop_peers);
         tasks::keep_certificates(&certificates, &ambient, &door, &mut others, &stop_peers);
-        mending::start(&config, &ambient, (&opened, &door), &replica, &mut others, &stop_peers);
+        self_repair::start(&config, &ambient, (&opened, &door), &replica, &mut others, &stop_peers);
         tasks::save_by_itself(&config, &ambient, &saving, &replica, &mut others, (&stop_clients, &stop_peers));
         tasks::watch_concerns((&health, &saving), &replica, &mut others, &stop_peers);
-        features.attach(&parts::for_features(&config, &health, &saving, &seal_desk));
+        features.attach(&components::for_features(&config, &health, &saving, &seal_desk));
         let client_address = client_listener.local_addr().map_err(failed("listen.client"))?;
         seal_desk.unsealed(local.custody.clone(), local.sealing.clone());
-        let (seal, to_flush) = (parts::seal_service((&config, &ambient), &seal_desk, &door, &replica), Arc::downgrade(&saving));
+        let (seal, to_flush) =
+            (components::seal_service((&config, &ambient), &seal_desk, &door, &replica), Arc::downgrade(&saving));
         let services = Services { door, replica: replica.clone(), seal, rotation, saving, health: health.clone(), silence };
         let serving = Serving::new(services, &promoter, features, &config, Board::new(seal_desk, &config.node.zone));
         let (routes, Opened { wal, journal, index, materializer, stores, digests, .. }) = (serving.routes.clone(), opened);

@@ -5,14 +5,14 @@
 mod members;
 mod owner;
 
-use node_core::ambient::{self, Ambient};
 use node_core::certificates::{Certificates, Left, Lifetimes, covers, lacking_purpose};
 use node_core::config::Config;
 use node_core::network::{self, check_address};
-use node_core::seal::desk::own_seal;
-use node_core::seal::unsealing::open_by_key_file;
-use node_services::files;
-use node_services::health::{Grade, exposure, room::Room};
+use node_core::platform::{self, Ambient};
+use node_core::seal::manager::own_seal;
+use node_core::seal::unseal::open_by_key_file;
+use node_services::file_limit;
+use node_services::health::{Grade, disk_space::Room, file_permissions};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use std::fmt;
@@ -236,7 +236,7 @@ fn seal_with_key(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding {
 }
 
 fn rights(config: &Config) -> Finding {
-    let open = exposure::private_paths(config).into_iter().filter(|path| exposure::is_open_to_all(path));
+    let open = file_permissions::private_paths(config).into_iter().filter(|path| file_permissions::is_open_to_all(path));
     let open: Vec<String> = open.map(|path| path.display().to_string()).collect();
     if open.is_empty() {
         return Finding::good("rights", "the keys, seal and data are not world-readable");
@@ -272,7 +272,7 @@ fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
             _ => Finding::good(name, says),
         }
     };
-    let peer = ambient::read("tls.peer_certificate", &config.tls.peer_certificate).unwrap_or_default();
+    let peer = platform::read("tls.peer_certificate", &config.tls.peer_certificate).unwrap_or_default();
     let lacking = lacking_purpose(&peer).map(|purpose| {
         let says = format!("the certificate is not valid for {purpose}: other nodes refuse it");
         Finding::warning("certificate-peer", says, "have your CA issue it for serverAuth and clientAuth")
@@ -285,7 +285,7 @@ fn certificate_names(config: &Config) -> Option<Finding> {
     let address = config.member().client_address;
     check_address(&address).ok()?;
     let host = address.rsplit_once(':')?.0.trim_matches(['[', ']']);
-    let pem = ambient::read("tls.client_certificate", &config.tls.client_certificate).ok()?;
+    let pem = platform::read("tls.client_certificate", &config.tls.client_certificate).ok()?;
     if covers(&CertificateDer::from_pem_slice(&pem).ok()?, host) {
         return None;
     }
@@ -323,7 +323,7 @@ fn advertised(config: &Config) -> Vec<Finding> {
 }
 
 fn open_files(config: &Config) -> Finding {
-    let (wanted, room) = (config.limits.connections_max, files::connections_for(config.limits.connections_max));
+    let (wanted, room) = (config.limits.connections_max, file_limit::connections_for(config.limits.connections_max));
     if room >= wanted as usize {
         return Finding::good("open files", format!("enough for {wanted} connections"));
     }

@@ -6,9 +6,9 @@ mod sample;
 use crate::boot::Node;
 use crate::disk_full::DiskSpace;
 use crate::run::{ServerError, pause};
-use node_core::ambient::{Ambient, BootError};
 use node_core::config::{Config, ReplicationConfig};
 use node_core::kit::{self, KitError, NodePlan};
+use node_core::platform::{Ambient, BootError};
 use proto_time::Backoff;
 use rest::RestClient;
 use std::path::{Path, PathBuf};
@@ -90,7 +90,7 @@ impl DevCluster {
             kit::create(directory, &NodePlan::local(NODES, port))?;
         }
         // A thread of low priority would starve on a busy machine, and only its owner connects here.
-        node_core::strangers::threads::keep_normal_priority();
+        node_core::unauthenticated::threads::keep_normal_priority();
         let (mut nodes, mut has_ui) = (Vec::new(), false);
         for id in 1..=NODES {
             let mut config = config_of(directory, id)?;

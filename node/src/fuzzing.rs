@@ -1,8 +1,8 @@
 //! Ways in for the fuzz targets (`chaos/fuzz`), and for nobody else: parsers that stand behind a login, a leader or a seal.
 
+use node_core::engine::applied_state::Record;
 use node_core::engine::proposer::Outcome;
 use node_core::engine::rules;
-use node_core::engine::standing::Record;
 use node_core::repair::address_book;
 use node_domain::Rejection;
 use node_domain::guard::ValueRule;

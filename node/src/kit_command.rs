@@ -155,7 +155,7 @@ pub(crate) fn renew_kit(out: &Path, ids: &[u64], names: &[String], automatic: Op
 pub(crate) fn replace_ca(out: &Path, step: CaStep) -> Result<(), Failure> {
     say_what_to_copy(
         out,
-        &kit::replace_ca(out, step, &*node_core::ambient::Ambient::real().entropy).map_err(failed)?,
+        &kit::replace_ca(out, step, &*node_core::platform::Ambient::real().entropy).map_err(failed)?,
         "has changed",
     );
     let out = out.display();

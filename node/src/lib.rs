@@ -24,6 +24,6 @@ pub mod service_manager;
 pub mod signals;
 mod timeline_header;
 
-pub use node_core::engine::sealing::TOKEN_PREFIX;
-pub use node_core::{clock, config, key_services, kit, members, network, outside_systems, ownership, restore, seal};
-pub use node_services::files;
+pub use node_core::engine::barrier::TOKEN_PREFIX;
+pub use node_core::{clock, config, key_services, kit, members, network, ownership, restore, rotation_targets, seal};
+pub use node_services::file_limit;

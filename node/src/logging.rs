@@ -1,9 +1,9 @@
 //! Log lines on standard error: structured, for people or for machines, and never with a secret in them.
 
-mod outlet;
+mod queue;
 
 use node_core::config::{LogConfig, LogFormat, check_level};
-pub use outlet::Outlet;
+pub use queue::Outlet;
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 use std::time::Duration;

@@ -181,7 +181,7 @@ fn main() -> ExitCode {
     node::memory::disable_huge_pages();
     node::memory::harden();
     storage::idle::set_hook(node::memory::trim_if_due);
-    node::files::raise_limit();
+    node::file_limit::raise_limit();
     storage_backup::keep_scratch_on_disk();
     let arguments = Arguments::parse();
     if let Subcommands::Server { set, .. } | Subcommands::Check { set, .. } | Subcommands::Kit { set, .. } = &arguments.command {
@@ -359,7 +359,7 @@ fn show_seal_key(path: &Path, seal_file: Option<PathBuf>) -> Result<(), Failure>
     };
     config.file = seal_file.unwrap_or(config.file);
     let ambient = Ambient::real();
-    let key = runtime()?.block_on(node::seal::unsealing::decrypt_seal_key(&config, &ambient)).map_err(failed)?;
+    let key = runtime()?.block_on(node::seal::unseal::decrypt_seal_key(&config, &ambient)).map_err(failed)?;
     say(&key);
     Ok(())
 }

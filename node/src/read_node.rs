@@ -5,9 +5,9 @@
 mod cluster_api;
 
 use cluster_api::ClusterApi;
-use node_core::ambient::{Ambient, BootError, failed};
 use node_core::config::Config;
-use node_core::seal::desk::FIRST_START;
+use node_core::platform::{Ambient, BootError, failed};
+use node_core::seal::manager::FIRST_START;
 use proto_time::Backoff;
 use raft::{Member, READ_NODE_IDS, Replica};
 use std::io;

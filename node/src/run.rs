@@ -9,18 +9,18 @@ use crate::read_node::ReadNode;
 use crate::serve;
 use futures::FutureExt;
 use futures::future::join_all;
-use node_core::ambient::{Ambient, BootError};
 use node_core::certificates::Certificates;
 use node_core::config::Config;
 use node_core::failover::Restart;
 use node_core::fencing::{Marker, wait_until_unfenced};
 use node_core::network;
 use node_core::paused_archiver::PausedArchiver;
-use node_core::seal::unsealing::{Hindrance, by_key_file};
+use node_core::platform::{Ambient, BootError};
+use node_core::seal::unseal::{Hindrance, by_key_file};
 use node_core::seal::{SealDesk, Unsealed};
 use node_core::status::Refused;
 use node_services::api::seal::SealService;
-use node_services::health::port::{self, Board};
+use node_services::health::endpoints::{self, Board};
 use node_services::member_list::MemberList;
 use proto::v1::seal_server::SealServer;
 use std::sync::Arc;
@@ -298,12 +298,12 @@ struct HealthPort {
 impl HealthPort {
     async fn open(config: &Config, desk: &Arc<SealDesk>) -> Result<HealthPort, BootError> {
         // A sealed node serves metrics too.
-        node_services::counted::install(&node_areas::metrics());
+        node_services::prometheus::install(&node_areas::metrics());
         let (board, stop) = (Board::new(desk.clone(), &config.node.zone), CancellationToken::new());
         if let Some(place) = &config.listen.health {
             let bound = network::listen(place).and_then(tokio::net::TcpListener::from_std);
             let listener = bound.map_err(|error| failed(&format!("setting listen.health: listen on {place}"), error))?;
-            tokio::spawn(port::serve(listener, board.clone(), stop.clone()));
+            tokio::spawn(endpoints::serve(listener, board.clone(), stop.clone()));
         }
         Ok(HealthPort { board, _stop: stop.drop_guard() })
     }
@@ -395,7 +395,7 @@ impl SealedPort {
             let words = if let Some(reason) = watched.fenced() {
                 reason
             } else if watched.is_paused() {
-                port::PAUSED
+                endpoints::PAUSED
             } else if desk.is_uninitialized() {
                 "this node has no keys yet: run holdfast operator init for a new cluster, or holdfast operator adopt to join an \
                  existing one"

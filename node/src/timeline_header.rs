@@ -8,7 +8,7 @@ use node_core::engine::Engine;
 use node_core::status::{Refused, problem};
 use node_domain::recovery::FOUNDING_EPOCH;
 use node_domain::state::State;
-use node_services::connections::calls::Protocol;
+use node_services::connections::admission::Protocol;
 use proto::{TIMELINE_METADATA, Timeline};
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -3,14 +3,14 @@
 //! Appending hands a block to a thread and returns: a block can be read at once and is durable after the next [`Journal::sync`].
 //! Reading recomputes the hash chain inside each block, so that a record is never returned with a link that it does not have.
 
-mod aside;
+mod archive;
 mod block;
 mod handle;
 mod index;
-mod leaving;
-mod mend;
+mod lookup;
 mod open;
-mod pick;
+mod quarantine;
+mod repair;
 mod shared;
 mod writer;
 
@@ -19,11 +19,11 @@ use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
 use bytes::Bytes;
 use storage_crypto::{Entropy, Key, OsEntropy};
 
-pub use self::aside::set_aside;
+pub use self::archive::{CopiedSegment, CopyError, OpenCopy};
 pub use self::block::{Block, StoredRecord};
-pub use self::leaving::{CopiedSegment, CopyError, OpenCopy};
-pub use self::mend::{Checked, JournalSpan};
-pub use self::pick::Landmark;
+pub use self::lookup::Landmark;
+pub use self::quarantine::set_aside;
+pub use self::repair::{Checked, JournalSpan};
 use self::{block::ChainError, handle::Inner};
 use crate::{
     disk::Disk,

@@ -8,36 +8,36 @@
 //! chapter counts only while its first and last link are those of the journal, and every row of it has to be there. What the index finds
 //! is read from the journal, and must be what was asked for.
 
-mod chapter;
-mod counting;
-mod deed;
-mod deed_row;
-mod forgetting;
-mod gathered;
-mod keeping;
+mod activity;
+mod activity_row;
+mod aggregate;
+mod catalog;
+mod indexer;
+mod memory_chapter;
 mod postings;
+mod retention;
 mod rows;
 mod search;
-mod shelf;
+mod stored_chapter;
 
-pub use counting::Times;
-pub use deed::{Deed, Subject, Wanted};
-pub use keeping::{IndexError, IndexKeeper};
+pub use activity::{Deed, Subject, Wanted};
+pub use aggregate::Times;
+pub use indexer::{IndexError, IndexKeeper};
 pub use search::{Page, Search};
 
 use crate::journal::{Journal, JournalError, JournalHead};
 use crate::segment::Owner;
-use chapter::Chapter;
-use deed::Done;
-use gathered::Gathered;
-use keeping::Building;
+use activity::Done;
+use catalog::{Found, Shelf};
+use indexer::Building;
+use memory_chapter::Gathered;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use proto_record::leaf::LeafError;
-use shelf::{Found, Shelf};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use storage_crypto::Key;
+use stored_chapter::Chapter;
 
 /// Records of a chapter. Places in it are numbers of 16 bits.
 pub const CHAPTER_RECORDS: u64 = 1 << 16;

@@ -10,7 +10,6 @@
 
 #![forbid(unsafe_code)]
 
-mod behind;
 pub mod disk;
 #[doc(hidden)]
 pub mod fuzzing;
@@ -23,13 +22,14 @@ pub mod materialized;
 pub mod segment;
 pub mod snapshot;
 pub mod wal;
+mod work_queue;
 pub mod workers;
 
-pub use disk::{Disk, DiskFile, RealDisk, memory::MemoryDisk, unhurried::Pace, unhurried::UnhurriedDisk};
+pub use disk::{Disk, DiskFile, RealDisk, memory::MemoryDisk, throttled::Pace, throttled::UnhurriedDisk};
 pub use identity::{DataDirLock, Identity, IdentityError};
 pub use journal::{Block, Journal, JournalError, JournalHead, JournalOptions, JournalSpan, JournalStats, StoredRecord};
 pub use materialized::{Database, DatabaseOptions, MaterializedError, PageCache, RowOp};
 pub use segment::{Owner, SegmentError};
 pub use snapshot::{Contents, SnapshotError, SnapshotHeader, SnapshotReader, SnapshotSummary, SnapshotWriter, StatePoint};
-pub use storage_crypto::planted;
+pub use storage_crypto::injected_bugs;
 pub use wal::{Done, Recovered, Wal, WalDriver, WalError, WalOptions, WalStats};

@@ -4,11 +4,11 @@
 //! database that did not open. So nothing here is believed durable before [`Database::make_durable`], and a database that does not open is
 //! [`MaterializedError::Unusable`]: the caller moves it aside and rebuilds it.
 
+mod backend;
+mod bulk_load;
 mod files;
-mod filling;
 mod handle;
 mod page_cache;
-mod shelf;
 mod usage;
 
 use std::{
@@ -25,11 +25,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-pub use filling::Filling;
+use backend::{Lying, Shelf};
+pub use bulk_load::Filling;
 use handle::Handle;
 pub use page_cache::{PageCache, PageCacheStats};
 use parking_lot::Mutex;
-use shelf::{Lying, Shelf};
 use sled::IVec;
 use storage_crypto::{Entropy, Key, OsEntropy};
 

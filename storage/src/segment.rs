@@ -11,13 +11,13 @@
 //! was durable when this one was written: it is what tells a torn tail, which is dropped, from damage to something that was
 //! acknowledged, which is not. See `segment/recovery.rs`.
 
+pub(crate) mod allocator;
 pub(crate) mod appender;
+mod durable_ranges;
 pub(crate) mod frame;
-pub(crate) mod maker;
 pub(crate) mod recovery;
-mod vouched;
 
-pub use vouched::vouched;
+pub use durable_ranges::vouched;
 
 use std::{
     io,

@@ -14,8 +14,8 @@
 //! Memory does not grow with the file, neither when it is written nor when it is read.
 
 mod header;
-mod parts;
 mod reader;
+mod sections;
 mod writer;
 
 use std::{
@@ -27,8 +27,8 @@ use storage_crypto::{Binding, Key, PublicKey, Purpose};
 
 pub use self::{
     header::{Contents, SnapshotHeader, StatePoint},
-    parts::{Checked, check},
     reader::{Records, SnapshotReader},
+    sections::{Checked, check},
     writer::SnapshotWriter,
 };
 use crate::disk::{self, Disk, DiskFile};

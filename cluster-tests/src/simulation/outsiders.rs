@@ -6,7 +6,7 @@
 use super::clients::{ENVIRONMENT, PATIENCE};
 use super::walk::Walk;
 use super::{chance, ending};
-use node_adapters::twin::{Trouble, Twin};
+use node_adapters::fake::{Trouble, Twin};
 use proto::v1;
 use proto::v1::connections_client::ConnectionsClient;
 use proto::v1::credentials_client::CredentialsClient;

@@ -8,7 +8,7 @@ use node::config::Config;
 use node::key_services::KeyServices;
 use node::kit::{self, NodePlan};
 use node::run::serve;
-use node::seal::unsealing::shown_seal_key;
+use node::seal::unseal::shown_seal_key;
 use node_kms::memory::MemoryKms;
 use node_kms::{Answer, AwsSettings, Kms};
 use proto::v1;

@@ -9,8 +9,8 @@
 
 mod filter;
 mod names;
-mod people;
 mod session;
+mod users;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ use std::time::Duration;
 use ldap3_proto::LdapFilter;
 use ldap3_proto::proto::LdapDerefAliases;
 
-use crate::wire::Wire;
+use crate::dialer::Wire;
 use crate::{Fault, Login, Tls, panics};
 use filter::filled;
 use names::{common_name, security_id};

@@ -11,12 +11,13 @@
 #![forbid(unsafe_code)]
 
 mod bounded;
-mod entry;
+mod dialer;
+pub mod fake;
 pub mod generate;
-mod issuer;
+mod key_issuer;
 pub mod ldap;
+mod login_error;
 mod mysql;
-mod outside;
 mod panics;
 mod postgres;
 mod redis;
@@ -24,17 +25,16 @@ mod replicas;
 pub mod ssh;
 pub mod stores;
 pub mod syslog;
+mod target;
 pub mod tls;
-pub mod twin;
 mod webhook;
-mod wire;
 
 use bounded::Bounded;
-use issuer::BoundedIssuer;
+use key_issuer::BoundedIssuer;
 
-pub use issuer::{Key, KeyIssuer, KeyList};
-pub use outside::{Answer, Fault, Kind, Login, Outside, Place, Rights, Tls};
+pub use key_issuer::{Key, KeyIssuer, KeyList};
 pub use proto_cloud::http_client;
+pub use target::{Answer, Fault, Kind, Login, Outside, Place, Rights, Tls};
 pub use webhook::Webhooks;
 
 /// The system at `place`, asked as its `administrator`. Nothing is opened yet: each call opens what it needs, and closes it.

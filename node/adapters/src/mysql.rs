@@ -16,9 +16,9 @@ mod replication;
 mod second_user;
 mod session;
 
-use crate::entry::works;
+use crate::dialer::Wire;
 use crate::generate::PasswordPolicy;
-use crate::wire::Wire;
+use crate::login_error::works;
 use crate::{Answer, Fault, Login, Outside, Place, Rights, replicas};
 use accounts::Account;
 use second_user::Remaining;

@@ -3,9 +3,9 @@
 //! Passwords go to the server as SCRAM verifiers, so that neither its log nor its statistics ever show one. Everything is asked by simple queries
 //! in one transaction each, which a pooler such as pgbouncer lets pass.
 
+mod privileges;
 mod removal;
 mod replication;
-mod rights;
 mod roles;
 mod second_user;
 mod session;
@@ -13,9 +13,9 @@ mod session;
 use jiff::Timestamp;
 use postgres_protocol::escape::{escape_identifier as name, escape_literal as text};
 
-use crate::entry::works;
-use crate::outside::SHORTER_NAME;
-use crate::wire::Wire;
+use crate::dialer::Wire;
+use crate::login_error::works;
+use crate::target::SHORTER_NAME;
 use crate::{Answer, Fault, Login, Outside, Place, Rights, replicas};
 use roles::Standing;
 use session::Session;
@@ -56,7 +56,7 @@ impl Postgres {
     /// A session for changing users, which only the primary may get.
     async fn enter_primary(&self) -> Result<Session, Fault> {
         let session = self.enter(&self.database).await?;
-        if rights::is_standby(&session).await? { Err(Fault::Refused(rights::STANDBY.to_owned())) } else { Ok(session) }
+        if privileges::is_standby(&session).await? { Err(Fault::Refused(privileges::STANDBY.to_owned())) } else { Ok(session) }
     }
 
     async fn put(&self, login: &Login, like: Option<&str>) -> Result<(), Fault> {
@@ -120,7 +120,7 @@ impl Outside for Postgres {
     fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
         Box::pin(async move {
             let session = self.enter(&self.database).await?;
-            let mut missing = rights::missing(&session, users).await?;
+            let mut missing = privileges::missing(&session, users).await?;
             for user in users {
                 if Session::opens_without_password(&self.wire, user, &self.database).await? {
                     missing.push(format!(
@@ -138,7 +138,7 @@ impl Outside for Postgres {
     }
 
     fn missing_privileges(&self) -> Answer<'_, Vec<String>> {
-        Box::pin(async move { Ok(rights::missing_privileges(&self.enter(&self.database).await?).await?.unwrap_or_default()) })
+        Box::pin(async move { Ok(privileges::missing_privileges(&self.enter(&self.database).await?).await?.unwrap_or_default()) })
     }
 
     fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {

@@ -4,15 +4,15 @@
 //! not tell each other of their users, so each server of a replicated set is named and changed.
 
 mod resp;
-mod server;
+mod session;
 mod topology;
 
 use std::time::Duration;
 
-use crate::entry::works;
-use crate::wire::Wire;
+use crate::dialer::Wire;
+use crate::login_error::works;
 use crate::{Answer, Fault, Login, Outside, Place, Rights};
-use server::Session;
+use session::Session;
 use topology::Position;
 
 const PORT: u16 = 6379;

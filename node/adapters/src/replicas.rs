@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::wire::Wire;
+use crate::dialer::Wire;
 use crate::{Answer, Fault, Login, Outside, Place};
 
 /// How long one replica may take. The rest of [`Fault::LIMIT`] is for the primary.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::wire::{Duplex, Wire};
+use crate::dialer::{Duplex, Wire};
 use crate::{Fault, Tls};
 
 const USUAL_PORT: u16 = 6514;

@@ -1,6 +1,6 @@
 //! Tokens for requests that succeed only once, so that a retry after a lost response returns the same token on any node.
 
-use node_core::engine::sealing::new_token;
+use node_core::engine::barrier::new_token;
 use node_services::request::ServiceContext;
 use storage_crypto::entropy::Entropy;
 use zeroize::Zeroizing;

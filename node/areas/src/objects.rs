@@ -86,14 +86,14 @@ fn store(state: &State, key: &ObjectKey) -> Option<v1::PutStoreRequest> {
     let (environment, name) = (key.environment()?, key.identity()?);
     let home = state.areas().stores.of(&environment);
     let v1::Store { environment, name, kind, endpoint, credential, node_identity, options, .. } =
-        stores::handlers::show::store(state, &environment, home, home.stores.get(&name)?);
+        stores::handlers::views::store(state, &environment, home, home.stores.get(&name)?);
     Some(v1::PutStoreRequest { environment, name, kind, endpoint, credential, node_identity, options })
 }
 
 fn route(state: &State, key: &ObjectKey) -> Option<v1::PutRouteRequest> {
     let environment = key.environment()?;
     let route = state.areas().stores.of(&environment).routes.get(&key.identity()?).filter(|route| !route.status.is_removing)?;
-    let shown = stores::handlers::show::route(state, &environment, route, 0);
+    let shown = stores::handlers::views::route(state, &environment, route, 0);
     let (to, from) = if route.direction == Direction::Push { (shown.store, String::new()) } else { (String::new(), shown.store) };
     Some(v1::PutRouteRequest {
         environment: shown.environment,

@@ -1,8 +1,8 @@
 //! The background task that keeps a node's caches within their budget, shrinks idle ones, and reports their sizes.
 
 use crate::config::{CacheBudget, Config};
+use crate::data_dir::Opened;
 use crate::engine::Values;
-use crate::opening::Opened;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Journal, PageCache, Wal, workers};

@@ -3,29 +3,29 @@
 //! All files are taken together or not at all: a certificate whose key is not there yet waits for the next look, and what is in use stays
 //! in use until what replaces it was found good. Connections that are open keep what they were made with.
 
-mod alarms;
-mod clients;
+mod alerts;
+mod client_auth;
 mod forwarding;
 mod member;
 mod public;
 pub(crate) mod renewal;
 mod resolver;
 pub(crate) mod successors;
-mod verified;
+mod validation;
 
-pub use alarms::{Left, REVOCATIONS, expires, outdated};
+pub use alerts::{Left, REVOCATIONS, expires, outdated};
 pub use forwarding::FORWARDING_PROTOCOL;
 pub use member::member_tls;
 pub use public::PublicCertificate;
 pub use renewal::{CaStep, Renewal};
 pub use resolver::covers;
-pub use verified::lacking_purpose;
+pub use validation::lacking_purpose;
 
-use crate::ambient::{self, BootError, failed};
 use crate::clock::Clock;
 use crate::config::TlsConfig;
+use crate::platform::{self, BootError, failed};
 use arc_swap::ArcSwap;
-use clients::Clients;
+use client_auth::Clients;
 use parking_lot::Mutex;
 use proto_text::pem;
 use raft::transport::grpc::{PeerCredentials, PeerTls};
@@ -123,7 +123,7 @@ impl ClientTls {
     pub fn check(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         let shown = self.current.load();
         let clients = shown.clients.as_ref().ok_or(rustls::Error::NoCertificatesPresented)?;
-        clients::check(&**clients, chain)
+        client_auth::check(&**clients, chain)
     }
 }
 
@@ -224,14 +224,14 @@ impl Certificates {
 impl Read {
     fn new(files: &TlsConfig) -> Result<Read, BootError> {
         let peer = PeerCredentials {
-            ca_pem: ambient::read("tls.ca", &files.ca)?,
-            cert_pem: ambient::read("tls.peer_certificate", &files.peer_certificate)?,
-            key_pem: ambient::read("tls.peer_key", &files.peer_key)?,
+            ca_pem: platform::read("tls.ca", &files.ca)?,
+            cert_pem: platform::read("tls.peer_certificate", &files.peer_certificate)?,
+            key_pem: platform::read("tls.peer_key", &files.peer_key)?,
         };
         Ok(Read {
             peer,
-            client_certificate: ambient::read("tls.client_certificate", &files.client_certificate)?,
-            client_key: Zeroizing::new(ambient::read("tls.client_key", &files.client_key)?),
+            client_certificate: platform::read("tls.client_certificate", &files.client_certificate)?,
+            client_key: Zeroizing::new(platform::read("tls.client_key", &files.client_key)?),
             public: files.public_files().map(|[chain, key]| PublicCertificate::read_unchecked(&chain, &key)).transpose()?,
             clients: Clients::read(files)?,
         })
@@ -240,7 +240,7 @@ impl Read {
     /// Whether others will believe it.
     fn check(&self) -> Result<(), BootError> {
         private_key("tls.peer_key", &self.peer.key_pem)?;
-        verified::check(&self.peer, &self.client_certificate)
+        validation::check(&self.peer, &self.client_certificate)
     }
 
     fn fingerprint(&self) -> blake3::Hash {

@@ -3,39 +3,39 @@
 //! The operator copies each node's directory to its machine, keeps `ca.key` and `root-token` away from all of them, and starts the
 //! nodes. The node with the lowest id carries the bootstrap that founds the cluster.
 
-mod adding;
-mod around;
 mod ca;
 mod invitation;
-mod issuing;
+mod issue;
 mod node_config;
 mod overrides;
 mod plan;
 mod public_certificate;
 mod read_nodes;
+mod restore;
 mod seal_copies;
+mod shared_settings;
 
 pub use crate::certificates::PublicCertificate;
-pub(crate) use adding::settings_there;
-pub use around::create_around;
-pub(crate) use around::create_restored;
 pub use ca::replace_ca;
 pub use invitation::add_invited_node;
-pub use issuing::{Renewed, add_names, renew, renew_for};
+pub use issue::{Renewed, add_names, renew, renew_for};
 pub use overrides::{apply_overrides, check_overrides, cover_public_url};
 pub use plan::NodePlan;
 pub use public_certificate::certificate_notes;
 pub use read_nodes::add_read_nodes;
+pub use restore::create_around;
+pub(crate) use restore::create_restored;
 pub(crate) use seal_copies::SealCopies;
+pub(crate) use shared_settings::settings_there;
 
 use crate::bootstrap::{self, Bootstrap};
 use crate::config::{CommonSettings, Config};
 use crate::engine::Sealing;
-use crate::engine::sealing::new_token;
-use crate::seal::custody::about;
+use crate::engine::barrier::new_token;
 use crate::seal::setup_code::{self, SETUP_CODE_FILE};
+use crate::seal::store::about;
 use crate::seal::{PLAN_FILE, Unsealed, founding};
-use issuing::{Issued, authority, issuer_of};
+use issue::{Issued, authority, issuer_of};
 use node_config::{client_settings, settings};
 use node_domain::ids::ClusterId;
 use plan::{check, members};
@@ -49,7 +49,7 @@ use storage::disk::create_private_dirs;
 use storage::{Identity, Owner, RealDisk};
 use storage_crypto::entropy::{Entropy, OsEntropy, random};
 use storage_crypto::key::Key;
-use storage_crypto::ring::Ring;
+use storage_crypto::root_keyring::Ring;
 use storage_crypto::seal_file::{SealFile, SealFileError};
 use storage_crypto::seal_key::SealKey;
 
@@ -176,20 +176,20 @@ fn lay_out_added(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     check(std::slice::from_ref(node))?;
     let (issuer, ca_pem) = issuer_of(directory)?;
     let own = settings(node);
-    let model = adding::settings_there(directory);
-    let own = model.clone().map_or(own.clone(), |other| adding::alike(own, other));
+    let model = shared_settings::settings_there(directory);
+    let own = model.clone().map_or(own.clone(), |other| shared_settings::alike(own, other));
     lay_out_with(directory, node, &issuer, &ca_pem, &own)?;
     if let Some(model) = &model {
         public_certificate::carry_over(directory, model, &node_directory(directory, node.id))?;
     }
     let client = directory.join("client.toml");
-    adding::add_address(&client, node).map_err(|cause| KitError::File { doing: "write", path: client, cause })
+    shared_settings::add_address(&client, node).map_err(|cause| KitError::File { doing: "write", path: client, cause })
 }
 
 /// Replaces the common settings of the node in `home`.
 fn take_common(home: &Path, common: &CommonSettings) -> Result<(), KitError> {
     let config = public_certificate::settings_in(home)?.with_common(common).map_err(|error| KitError::Plan(error.to_string()))?;
-    issuing::replace(&home.join("holdfast.toml"), config.to_toml().as_bytes(), 0o644)
+    issue::replace(&home.join("holdfast.toml"), config.to_toml().as_bytes(), 0o644)
 }
 
 /// Gives a node an opened seal of the kind `key-file`, and its identity.
@@ -265,7 +265,7 @@ fn lay_out_with(
         names.push(host);
     }
     write_public(&tls.join("ca.pem"), ca_pem.as_bytes())?;
-    for (name, mode, contents) in Issued::new(node.id, &names, authority, issuing::days_to_cover(directory, None)?)?.files() {
+    for (name, mode, contents) in Issued::new(node.id, &names, authority, issue::days_to_cover(directory, None)?)?.files() {
         write(&tls.join(name), contents.as_bytes(), mode)?;
     }
     write_public(&home.join("holdfast.toml"), settings.to_toml().as_bytes())

@@ -8,39 +8,39 @@
 #![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]
 #![allow(rustdoc::private_intra_doc_links, reason = "its comments are for those who read the code")]
 
-pub mod ambient;
+pub mod alert;
 pub mod archive;
 pub mod backups;
 pub mod bootstrap;
 pub mod caches;
 pub mod certificates;
 pub mod clock;
-pub mod concern;
 pub mod config;
 pub mod connection_string;
 pub mod credentials;
+pub mod data_dir;
 pub mod engine;
 pub mod failover;
 pub mod fault;
+pub(crate) mod feature_level;
 pub mod fencing;
 pub mod gate;
 pub mod journal_index;
 pub mod key_services;
 pub mod kit;
 pub mod leadership;
-pub(crate) mod level;
 pub mod lost_log;
 pub mod members;
 pub mod network;
-pub mod opening;
-pub mod outside_systems;
 pub mod ownership;
 pub mod paused_archiver;
+pub mod platform;
 pub mod repair;
 pub mod restore;
+pub(crate) mod restore_markers;
+pub mod rotation_targets;
 pub mod seal;
 pub mod status;
-pub mod strangers;
 #[doc(hidden)]
 pub mod testing;
-pub(crate) mod unfinished;
+pub mod unauthenticated;

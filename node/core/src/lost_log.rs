@@ -3,7 +3,7 @@
 //! The leader that it had acknowledged it to tells the node, which stops, and leaves a marker beside its data: the next leader does not
 //! remember, and must not take such a node for one that holds what a quorum counted on.
 
-use crate::concern::Concern;
+use crate::alert::Concern;
 use crate::engine::Engine;
 use node_domain::guard::{AlertKind, Severity};
 use raft::Replica;

@@ -2,14 +2,14 @@
 //!
 //! It needs no quorum and no free space, because all nodes may be paused together. The node commits the segments after it has resumed.
 
-use crate::ambient::{Ambient, BootError, failed};
 use crate::archive::{PendingSegment, describe_segment, read_stamp, shares_file_system};
 use crate::backups::Place;
 use crate::config::Config;
-use crate::opening::{open_journal, open_local};
+use crate::data_dir::{open_journal, open_local};
+use crate::platform::{Ambient, BootError, failed};
 use crate::restore::{is_test_copy, undo_promotion};
+use crate::restore_markers::check_finished;
 use crate::seal::Unsealed;
-use crate::unfinished::check_finished;
 use storage::{DataDirLock, Identity, Journal, JournalSpan};
 
 /// After a failed write the newest segment may not be durable, so the one before it stays too.

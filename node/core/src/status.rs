@@ -1,9 +1,9 @@
 //! The one table from refusals and faults to statuses of gRPC, and from those to HTTP.
 
 mod case;
+mod message;
 mod problem;
 mod refused;
-mod told;
 
 pub use case::name_missing_environment;
 pub use problem::{http_status, problem, problem_text, problem_with};
@@ -49,7 +49,7 @@ impl From<Refused> for Status {
                 say_why(metadata, rejection);
                 metadata.insert(proto::FINAL_METADATA, request.to_string().parse().expect("a UUID is ASCII"));
                 let hint =
-                    told::hint(rejection).map_or(REPLAYED.to_owned(), |hint| format!("{REPLAYED}. If it fails again, {hint}"));
+                    message::hint(rejection).map_or(REPLAYED.to_owned(), |hint| format!("{REPLAYED}. If it fails again, {hint}"));
                 if let Some(hint) = hint.parse().ok().filter(|_| *is_replay) {
                     metadata.insert(HINT, hint);
                 }
@@ -78,7 +78,7 @@ fn say(metadata: &mut MetadataMap, key: &'static str, word: &'static str) {
 
 fn say_why(metadata: &mut MetadataMap, rejection: &Rejection) {
     say(metadata, REASON, refused::kind(rejection).1);
-    if let Some(hint) = told::hint(rejection).and_then(|hint| hint.parse().ok()) {
+    if let Some(hint) = message::hint(rejection).and_then(|hint| hint.parse().ok()) {
         metadata.insert(HINT, hint);
     }
     if let Some(case) = case::of(rejection).and_then(|case| case.parse().ok()) {

@@ -10,7 +10,7 @@ use node_domain::state::EnvironmentAbout;
 use node_domain::{Ask, Command, Decision, Event, Head, State};
 use std::sync::Arc;
 use storage_crypto::entropy::{Entropy, SeededEntropy};
-use storage_crypto::ring::Ring;
+use storage_crypto::root_keyring::Ring;
 
 /// A decision with one event and no caller, for tests to apply to a state.
 pub fn unasked(stamp: Stamp, event: Event) -> Decision {

@@ -5,7 +5,7 @@ use crate::batch::Decision;
 use crate::command::{Attempt, Command, Upkeep};
 use crate::decide::areas::break_glass;
 use crate::decide::concurrent_edits::{self, LastWrites};
-use crate::decide::guard::notice::Recent;
+use crate::decide::guard::alerts::Recent;
 use crate::decide::{
     Answer, Context, FOUNDER, authenticate, check_size, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
 };
@@ -149,7 +149,7 @@ impl Head {
         events.extend(vault_actions::records(&self.state, &events));
         let counted = token.as_deref().filter(|_| is_a_use(&quoted, answer.as_ref().err()));
         events.extend(counted.and_then(identity::login::used));
-        events.extend(guard::notice::of_decision(&self.state, &context, token.as_deref(), &mut self.recent, &events));
+        events.extend(guard::alerts::of_decision(&self.state, &context, token.as_deref(), &mut self.recent, &events));
         let actor = actor(&quoted, token.as_deref(), &events);
         let mut source = break_glass::tagged_source(&self.state, shown.as_deref(), ask.source);
         if self.state.members().level() >= ROLE_IDS_LEVEL && events.iter().any(|event| role_ids::masked(event).is_some()) {
@@ -184,7 +184,7 @@ impl Head {
             *operation = operation.as_known_at(self.state.members().level());
         }
         if matches!(rejection, Rejection::AgainstRule { .. }) {
-            events.extend(guard::looking::looked_into(&self.state, command, rejection));
+            events.extend(guard::inspection::looked_into(&self.state, command, rejection));
         }
         if let Command::Login(login) = command {
             events.extend(identity::login::refused(&self.state, context, login));

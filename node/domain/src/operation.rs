@@ -3,9 +3,9 @@
 //! Numbers are never used again. A new operation has one above all others.
 
 mod effect;
-mod kinds;
+mod levels;
 #[macro_use]
-mod plumbing;
+mod macros;
 #[macro_use]
 mod acl;
 #[macro_use]
@@ -56,11 +56,11 @@ use effect::Flag;
 use serde::{Deserialize, Serialize};
 
 pub use effect::{Effect, GrantClass};
-pub use kinds::GENERATORS_LEVEL;
-pub use kinds::LIFECYCLE_LEVEL;
-pub use kinds::MAINTENANCE_LEVEL;
-pub use kinds::SINK_ROUTING_LEVEL;
-pub use kinds::{
+pub use levels::GENERATORS_LEVEL;
+pub use levels::LIFECYCLE_LEVEL;
+pub use levels::MAINTENANCE_LEVEL;
+pub use levels::SINK_ROUTING_LEVEL;
+pub use levels::{
     ACL_LEVEL, APPROVALS_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, CREDENTIALS_LEVEL, CUBBYHOLE_LEVEL, DIRECTORIES_LEVEL,
     EMERGENCIES_LEVEL, ENTITIES_LEVEL, EVIDENCE_LEVEL, FINAL_ANSWERS_LEVEL, FOLDERS_LEVEL, ISSUING_LEVEL, KEEPING_LEVEL,
     LEASES_LEVEL, NEWEST_LEVEL, PEOPLE_LEVEL, PKI_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL, ROTATION_LEVEL, SSH_LEVEL,

@@ -1,7 +1,7 @@
 //! Refusals: answers in the domain's words, with both sides in them.
 //!
 //! The text of a refusal is part of its record, and every node writes that record by itself: it never changes. What callers are told
-//! instead is in `node/core/src/status/told.rs`.
+//! instead is in `node/core/src/status/message.rs`.
 
 use crate::ids::{BadName, Revision, Stamp};
 use serde::{Deserialize, Serialize};

@@ -4,11 +4,11 @@ pub mod field_names;
 pub mod fingerprints;
 pub mod sealed;
 mod selection;
-mod stored_about;
+mod stored_metadata;
 mod version;
 
 pub use selection::{Expectation, Selection};
-pub use stored_about::StoredAbout;
+pub use stored_metadata::StoredAbout;
 pub use version::{OptionalStamp, Version, VersionState};
 
 use crate::compact_tree::{CompactTree, Keyed};

@@ -8,16 +8,16 @@
 #![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]
 #![allow(rustdoc::private_intra_doc_links, reason = "its comments are for those who read the code")]
 
-mod contract;
+mod descriptors;
 pub mod edits;
 pub mod http;
-pub mod inside;
+pub mod in_process;
 pub mod limits;
 pub mod vault;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use node_services::connections::calls::Protocol;
+use node_services::connections::admission::Protocol;
 use std::convert::Infallible;
 use std::task::{Context, Poll};
 use tonic::body::Body;

@@ -4,25 +4,25 @@
 //! keeps no others out. A connection that is no stranger's any more gives back all that it took from these shares, so that thousands of
 //! callers behind one address may come at once.
 
-mod answers;
-pub mod calls;
+pub mod admission;
+mod chunks;
 pub mod forwarding;
-mod messages;
-mod pieces;
-mod plain;
+mod plaintext;
 pub mod proxy_protocol;
+mod request_body;
+mod response_body;
 pub mod reverse_proxy;
 
-use crate::files::Room;
-use crate::seated::Seated;
+use crate::evictable_stream::Seated;
+use crate::file_limit::Room;
 use futures::{Stream, stream};
 use ipnet::IpNet;
 use node_core::certificates::ClientTls;
 use node_core::network::{Network, network};
-use node_core::strangers::known_networks::KnownNetworks;
-use node_core::strangers::places::{Busy, Place, Places, Seat};
-use node_core::strangers::shares::Shares;
-use node_core::strangers::{self, CLOSED_HANDSHAKES, HANDSHAKES, UNKNOWN_MAX, threads};
+use node_core::unauthenticated::known_networks::KnownNetworks;
+use node_core::unauthenticated::rate_limit::Shares;
+use node_core::unauthenticated::slots::{Busy, Place, Places, Seat};
+use node_core::unauthenticated::{self, CLOSED_HANDSHAKES, HANDSHAKES, UNKNOWN_MAX, threads};
 use parking_lot::Mutex;
 use std::io;
 use std::net::SocketAddr;
@@ -101,8 +101,8 @@ impl Doorway {
     pub fn new(room: Room) -> Doorway {
         Doorway {
             room: Arc::new(Semaphore::new(room.connections.min(Semaphore::MAX_PERMITS))),
-            waiting: strangers::places(room.waiting),
-            strangers: strangers::places(strangers::CONNECTIONS_MAX.min(room.connections)),
+            waiting: unauthenticated::places(room.waiting),
+            strangers: unauthenticated::places(unauthenticated::CONNECTIONS_MAX.min(room.connections)),
             handshakes: Some(Mutex::new(Shares::new(HANDSHAKES, Instant::now()))),
             known: KnownNetworks::default(),
             open: Mutex::default(),
@@ -229,7 +229,7 @@ impl Doorway {
         room: OwnedSemaphorePermit,
     ) -> Option<Connection> {
         let shaking = async {
-            plain::turn_away(&mut stream).await?;
+            plaintext::turn_away(&mut stream).await?;
             tls.accept(stream).await
         };
         let shaken = tokio::select! {
@@ -293,7 +293,7 @@ impl Arrivals {
                         self.resume = Instant::now() + ACCEPT_PAUSE;
                     }
                 },
-                _ = self.idle_look.tick() => self.doorway.strangers.end_idle(strangers::IDLE, Instant::now()),
+                _ = self.idle_look.tick() => self.doorway.strangers.end_idle(unauthenticated::IDLE, Instant::now()),
             }
         }
     }
@@ -401,8 +401,8 @@ impl Connected for Connection {
 impl Visitor {
     /// A stranger on a connection of its own.
     fn of_test() -> Arc<Visitor> {
-        let doorway = Doorway::new(crate::files::Room { connections: 1, waiting: 1 });
-        Arc::new(Visitor::new(None, Arc::new(doorway), strangers::places(1).enter(None)))
+        let doorway = Doorway::new(crate::file_limit::Room { connections: 1, waiting: 1 });
+        Arc::new(Visitor::new(None, Arc::new(doorway), unauthenticated::places(1).enter(None)))
     }
 
     async fn is_sent_away(&self) -> bool {

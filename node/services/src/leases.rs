@@ -5,7 +5,7 @@
 
 use crate::changes::Changes;
 use crate::outgoing::Outgoing;
-use crate::rotation::outside::reach;
+use crate::rotation::target::reach;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use node_core::clock::Clock;

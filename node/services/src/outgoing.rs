@@ -1,10 +1,10 @@
 //! How this node asks servers that are not of the cluster: through a proxy or not, and whose certificates it believes.
 
 use node_adapters::{Login, Outside, Place, Webhooks, http_client};
-use node_core::ambient;
 use node_core::config::OutgoingConfig;
 use node_core::engine::Published;
-use node_core::outside_systems::{OutsideSystems, RealOutsideSystems};
+use node_core::platform;
+use node_core::rotation_targets::{OutsideSystems, RealOutsideSystems};
 use reqwest::{Certificate, Client, ClientBuilder, NoProxy, Proxy};
 use std::fmt::Display;
 use std::sync::Arc;
@@ -89,7 +89,7 @@ impl Outgoing {
     /// A hash of what the file of `outgoing.ca` contains now.
     pub(crate) async fn ca_digest(&self) -> Result<Option<blake3::Hash>, String> {
         let Some(path) = self.config.ca.clone() else { return Ok(None) };
-        let read = raft::offload(move || ambient::read("outgoing.ca", &path).map_err(|error| error.to_string())).await;
+        let read = raft::offload(move || platform::read("outgoing.ca", &path).map_err(|error| error.to_string())).await;
         let pem = read.map_err(|error| error.to_string())??;
         Ok(Some(blake3::hash(&pem)))
     }
@@ -98,7 +98,7 @@ impl Outgoing {
     pub(crate) fn private_cas(&self) -> Result<Option<PrivateCas>, String> {
         let Some(path) = &self.config.ca else { return Ok(None) };
         let wrong = |cause: &dyn Display| format!("setting outgoing.ca: read {}: {cause}", path.display());
-        let pem = ambient::read("outgoing.ca", path).map_err(|error| error.to_string())?;
+        let pem = platform::read("outgoing.ca", path).map_err(|error| error.to_string())?;
         let authorities = Certificate::from_pem_bundle(&pem).map_err(|error| wrong(&error))?;
         if authorities.is_empty() {
             return Err(wrong(&"there is no certificate in the file"));

@@ -5,7 +5,7 @@
 //!
 //! Traces wait in a buffer of fixed size, and a task sends them. Where more come than it holds, or nobody takes them, the newest are left out.
 
-mod form;
+mod otlp;
 
 use crate::outgoing::{Outgoing, chain};
 use node_core::config::TelemetryConfig;
@@ -112,7 +112,7 @@ impl Traces {
             if traces.is_empty() {
                 continue;
             }
-            match post(&outgoing, collector, form::body(node, &traces)).await {
+            match post(&outgoing, collector, otlp::body(node, &traces)).await {
                 Ok(()) => is_away = false,
                 Err(why) => {
                     if !is_away {

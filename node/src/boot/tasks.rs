@@ -1,13 +1,13 @@
 //! What a node does beside answering calls, in tasks that end with it.
 
 use node_areas::{FeatureContext, Features};
-use node_core::ambient::Ambient;
 use node_core::archive;
 use node_core::backups::Saving;
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
 use node_core::clock::jump_file::JumpFile;
 use node_core::config::Config;
+use node_core::data_dir::Local;
 use node_core::engine::Engine;
 use node_core::engine::contact::Contact;
 use node_core::engine::materializer::Materializer;
@@ -16,12 +16,12 @@ use node_core::engine::stores::Stores;
 use node_core::journal_index;
 use node_core::leadership;
 use node_core::lost_log;
-use node_core::members::{self, greetings::Greetings, silence::Silence, standby::Standbys};
-use node_core::opening::Local;
-use node_services::counted;
+use node_core::members::{self, greetings::Greetings, liveness::Silence, standby::Standbys};
+use node_core::platform::Ambient;
 use node_services::health::Health;
+use node_services::prometheus;
 use node_services::request::{ServiceContext, refusals};
-use node_services::tasks::{Areas, concerns, snapshots, until};
+use node_services::tasks::{Areas, health_alerts, snapshots, until};
 use raft::Replica;
 use raft::transport::{Acknowledged, AwaitedCommits};
 use std::sync::{Arc, Weak};
@@ -137,8 +137,8 @@ pub(super) fn watch_concerns(
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
-    let watch = concerns::Watch { health: health.clone(), saving: saving.clone(), replica: replica.clone() };
-    until(stop, tasks, concerns::watch(watch));
+    let watch = health_alerts::Watch { health: health.clone(), saving: saving.clone(), replica: replica.clone() };
+    until(stop, tasks, health_alerts::watch(watch));
 }
 
 /// What the node does by itself, most of it while it leads.
@@ -153,14 +153,14 @@ pub(super) fn start_managers(
     // A node whose gate is closed does not lead for long.
     until(stop, tasks, leadership::keep_away(replica.clone(), door.gate.clone()));
     until(stop, tasks, leadership::prefer_healthy_zone(replica.clone()));
-    until(stop, tasks, members::silence::watch(silence.clone(), door.engine.clone(), replica.clone()));
+    until(stop, tasks, members::liveness::watch(silence.clone(), door.engine.clone(), replica.clone()));
     until(stop, tasks, members::keep_told(door.engine.clone(), replica.clone(), ambient.build.clone()));
     until(stop, tasks, health.clone().look_around(ambient.disk.clone()));
     until(stop, tasks, refusals::tell(door.clone()));
     let traced = door.clone();
     until(stop, tasks, async move { traced.traces.send(traced.outgoing.clone(), traced.node_id).await });
-    counted::install(&node_areas::metrics());
-    until(stop, tasks, counted::keep_counting());
+    prometheus::install(&node_areas::metrics());
+    until(stop, tasks, prometheus::keep_counting());
     until(stop, tasks, journal_index::tell(door.index.clone()));
     until(stop, tasks, archive::keep_moving(door.archive.clone(), replica.clone()));
     until(stop, tasks, archive::keep_checking(door.archive.clone()));
@@ -186,7 +186,7 @@ pub(super) fn start_features(
     services: &Arc<ServiceContext>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
-) -> Result<Arc<Features>, node_core::ambient::BootError> {
+) -> Result<Arc<Features>, node_core::platform::BootError> {
     let context = FeatureContext {
         services: services.clone(),
         replica: replica.clone(),

@@ -3,10 +3,10 @@
 use super::Finding;
 use hyper_util::rt::TokioIo;
 use jiff::fmt::rfc2822;
-use node_core::ambient::Ambient;
 use node_core::certificates::member_tls;
 use node_core::clock::agreed::TOLERANCE;
 use node_core::config::Config;
+use node_core::platform::Ambient;
 use node_core::repair::address_book;
 use raft::transport::grpc::connect_tcp;
 use rustls::pki_types::ServerName;

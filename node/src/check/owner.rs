@@ -2,7 +2,7 @@
 
 use super::Finding;
 use node_core::config::Config;
-use node_services::health::exposure;
+use node_services::health::file_permissions;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use std::os::unix::fs::MetadataExt;
@@ -34,7 +34,7 @@ fn user(data: &Path) -> Option<User> {
 pub(super) fn files(config: &Config) -> Finding {
     let data = &config.node.data;
     let Some(user) = user(data) else { return Finding::good("owner", "the data belongs to root") };
-    let files = exposure::private_paths(config);
+    let files = file_permissions::private_paths(config);
     let folders = files.iter().filter(|file| *file != data).filter_map(|file| file.parent()).map(Path::to_owned);
     let mut closed: Vec<PathBuf> = folders.chain(files.iter().cloned()).filter(|path| is_closed(path, user)).collect();
     add_closed(data, user, DEPTH, &mut closed);

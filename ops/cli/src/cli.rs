@@ -20,10 +20,11 @@ use crate::{
     commands::{self, Command, cluster, edits, operator},
     exit::{Exit, Failure},
     flag_rules::Invocation,
-    foreign, help,
+    help,
     output::{self, entry::Entry},
     settings::{Bare, Globals, Session, variable},
     spelling::{self, Named, Translation},
+    suggestions,
 };
 
 const EXAMPLES: &str = "\
@@ -110,7 +111,7 @@ fn without_empty(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg {
 /// The command line, and which noun or verb it begins with.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
     let arguments = commands::import::name_a_file(arguments.into_iter().collect());
-    foreign::misdashed(&arguments, command).map_or(Ok(()), Err)?;
+    suggestions::misdashed(&arguments, command).map_or(Ok(()), Err)?;
     let mut line = Translation { tree: named_part(&arguments), arguments, entry: None };
     // Aliases, help and errors need the whole tree.
     let parsed = line.tree.try_get_matches_from_mut(&line.arguments).or_else(|_| {
@@ -151,8 +152,8 @@ fn translate(arguments: &[OsString], declared_error: clap::Error) -> Result<Tran
         }
         // clap shows the help only if there is no argument at all, and takes an environment variable for one.
         ErrorKind::MissingSubcommand => help_of(arguments, tree).unwrap_or(error),
-        _ if named.is_former_command() => foreign::explained(declared_error, &command()),
-        _ => foreign::explained(error, &tree),
+        _ if named.is_former_command() => suggestions::explained(declared_error, &command()),
+        _ => suggestions::explained(error, &tree),
     })?;
     Ok(named.translate(arguments, &matches, command()))
 }

@@ -6,12 +6,14 @@
 //! quote a value in an error, because it may be a secret. Names are quoted.
 
 // With their places, because the fuzz targets (`chaos/fuzz`) take this file from where it is.
+#[path = "documents/deserialize.rs"]
+pub(crate) mod deserialize;
 #[path = "documents/dotenv.rs"]
 pub(crate) mod dotenv;
+#[path = "documents/env_lines.rs"]
+pub(crate) mod env_lines;
 #[path = "documents/json.rs"]
 pub(crate) mod json;
-#[path = "documents/lines.rs"]
-pub(crate) mod lines;
 #[path = "documents/node.rs"]
 pub(crate) mod node;
 #[cfg(test)]
@@ -21,12 +23,10 @@ mod readers_tests;
 pub(crate) mod text;
 #[path = "documents/toml.rs"]
 pub(crate) mod toml;
-#[path = "documents/typed.rs"]
-pub(crate) mod typed;
 #[path = "documents/yaml.rs"]
 pub(crate) mod yaml;
-#[path = "documents/yaml_text.rs"]
-pub(crate) mod yaml_text;
+#[path = "documents/yaml_writer.rs"]
+pub(crate) mod yaml_writer;
 
 use std::{collections::HashMap, fmt};
 

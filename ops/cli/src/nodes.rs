@@ -1,12 +1,12 @@
 //! The nodes that a command acts on. An address may be a load balancer's, so nodes are counted by id, and reached through any other node.
 
-mod survey;
+mod discovery;
 
 use std::{convert::Infallible, fmt, str::FromStr};
 
 use proto_client::{Client, ClientError, v1};
 
-use self::survey::Survey;
+use self::discovery::Survey;
 use crate::{
     exit::{Exit, Failure},
     numbers,
@@ -143,12 +143,12 @@ pub(crate) async fn named(session: &Session, name: &NodeName) -> Result<Node, Fa
 /// A client whose calls all go to node `id`, if the nodes can forward to it.
 pub(crate) async fn pinned(client: Client, id: u64) -> Client {
     let pinned = client.for_node(id);
-    if survey::ask_members(pinned.clone()).await.is_ok() { pinned } else { client }
+    if discovery::ask_members(pinned.clone()).await.is_ok() { pinned } else { client }
 }
 
 /// The id of the member whose own address this is, if any node says so.
 pub(crate) async fn member_at(client: &Client, address: &str) -> Option<u64> {
-    let request = v1::MembersRequest { addresses: vec![survey::host_and_port(address)] };
-    let answer = client.with_timeout(survey::TIMEOUT).seal().members(request).await.ok()?;
+    let request = v1::MembersRequest { addresses: vec![discovery::host_and_port(address)] };
+    let answer = client.with_timeout(discovery::TIMEOUT).seal().members(request).await.ok()?;
     answer.address_ids.first().copied().filter(|id| *id != 0)
 }

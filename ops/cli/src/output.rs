@@ -1,12 +1,12 @@
 //! All that is printed goes through here: tables for people, documents for programs, exact bytes for pipes.
 
 pub(crate) mod coverage;
+pub(crate) mod display_names;
 pub(crate) mod document;
 pub(crate) mod edits;
 pub(crate) mod entry;
 pub(crate) mod mask;
 pub(crate) mod page;
-pub(crate) mod people;
 pub(crate) mod report_file;
 pub(crate) mod spreadsheet;
 pub(crate) mod table;
@@ -17,7 +17,7 @@ use std::io::{self, IsTerminal, Write};
 use serde::Serialize;
 
 use crate::{
-    documents::{node::Node, yaml_text},
+    documents::{node::Node, yaml_writer},
     exit::Failure,
 };
 
@@ -95,7 +95,7 @@ impl Output {
     pub(crate) fn show_values(&self, answer: Node, people: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<(), Failure> {
         self.write(people, |is_yaml| {
             let document = document::of_values(answer);
-            if is_yaml { yaml_text::write(&document) } else { document.pretty_json() + "\n" }
+            if is_yaml { yaml_writer::write(&document) } else { document.pretty_json() + "\n" }
         })
     }
 

@@ -2,21 +2,21 @@
 //!
 //! The project file can give only the environment and the folders, never the server, the CA or the token.
 
-mod bare;
 mod client;
 mod connection;
 mod credentials;
 mod environment;
 mod folders;
 mod globals;
+mod login;
 mod profile;
 mod project_file;
-mod remembered;
 mod resolve;
 pub(crate) mod session_paths;
 #[cfg(test)]
 mod tests;
 mod timelines;
+mod unquoted;
 
 use std::{
     path::{Path, PathBuf},
@@ -29,11 +29,11 @@ use proto_client::Token;
 pub(crate) use self::client::LONG_TIMEOUT;
 use self::credentials::{TokenFrom, login_name, read_token, write_private};
 pub(crate) use self::{
-    bare::Bare,
     connection::{Connection, cache_home, state_home},
     credentials::GRANTS_FOLDER,
     globals::Globals,
     project_file::{PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig},
+    unquoted::Bare,
 };
 use crate::{exit::Failure, output::Output};
 

@@ -3,10 +3,10 @@
 //! In JSON and YAML an object of objects is a document of structured values: each top-level name is a secret, and the names
 //! below it are its fields.
 
+mod csv_import;
 pub(crate) mod edited;
 mod envelopes;
 mod kubernetes;
-mod table;
 mod values;
 
 use std::{collections::HashSet, path::Path};
@@ -17,9 +17,9 @@ use zeroize::Zeroizing;
 pub(crate) use self::values::looks_unusable;
 use crate::{
     documents::{
-        Flaw, Remark, Remarks, dotenv, has_reference, json, lines,
+        Flaw, Remark, Remarks, dotenv, env_lines, has_reference, json,
         node::{Kind, Member, Node},
-        yaml, yaml_text,
+        yaml, yaml_writer,
     },
     exit::Failure,
     secret_path::relative,
@@ -77,13 +77,13 @@ impl Form {
     pub(crate) fn parse(self, text: &str) -> Result<Contents, Failure> {
         let read = values::check_document(text).and_then(|()| match self {
             Form::Dotenv | Form::Compose => dotenv::parse(text).and_then(|(entries, remarks)| of_lines(entries, remarks)),
-            Form::Docker => lines::of_docker(text).and_then(|entries| {
+            Form::Docker => env_lines::of_docker(text).and_then(|entries| {
                 let remarks = references(&entries);
                 of_lines(entries, remarks)
             }),
             Form::Json => json::read(text).and_then(|node| of_tree(node, Remarks::new())),
             Form::Yaml => yaml::read(text).and_then(|(node, remarks)| of_tree(node, remarks)),
-            Form::Csv => table::read(text).and_then(|(entries, mut remarks)| {
+            Form::Csv => csv_import::read(text).and_then(|(entries, mut remarks)| {
                 remarks.extend(references(&entries));
                 of_lines(entries, remarks)
             }),
@@ -100,7 +100,7 @@ impl Form {
         match self {
             Form::Dotenv | Form::Docker | Form::Compose => return self.lines(entries),
             Form::Csv => {
-                return Err(Failure::usage("cannot write a table", table::NOT_WRITTEN, "use --format json, yaml or dotenv"));
+                return Err(Failure::usage("cannot write a table", csv_import::NOT_WRITTEN, "use --format json, yaml or dotenv"));
             }
             Form::Json | Form::Yaml => {}
         }
@@ -110,7 +110,7 @@ impl Form {
         }
         let document: Node = entries.iter().map(|(name, plain)| (name.clone(), plain.node())).collect();
         let document = document.sorted();
-        let text = if self == Form::Yaml { yaml_text::write(&document) } else { document.pretty_json() + "\n" };
+        let text = if self == Form::Yaml { yaml_writer::write(&document) } else { document.pretty_json() + "\n" };
         let rounded: Vec<_> = entries.iter().filter(|(_, plain)| is_rounded(&plain.node())).map(|(name, _)| name).collect();
         let remark = || {
             let names = several(&rounded);
@@ -138,10 +138,10 @@ impl Form {
             let raw = plain.raw();
             let value = std::str::from_utf8(&raw).map_err(|_| refuse(name, "the value is not text"))?;
             let line = match (self, plain) {
-                (Form::Docker, _) => lines::for_docker(name, value).map(|text| lines::Line { text, is_common: true }),
-                (Form::Compose, _) => lines::for_compose(name, value, matches!(plain, Plain::Fields(_))),
-                (_, Plain::Fields(_)) => Ok(lines::for_shells_with_fields(name, value)),
-                (_, Plain::Bytes(_)) => lines::for_shells(name, value),
+                (Form::Docker, _) => env_lines::for_docker(name, value).map(|text| env_lines::Line { text, is_common: true }),
+                (Form::Compose, _) => env_lines::for_compose(name, value, matches!(plain, Plain::Fields(_))),
+                (_, Plain::Fields(_)) => Ok(env_lines::for_shells_with_fields(name, value)),
+                (_, Plain::Bytes(_)) => env_lines::for_shells(name, value),
             };
             let line = line.map_err(|why| refuse(name, why))?;
             let is_other = || !dotenv::parse(&line.text).is_ok_and(|(read, _)| matches!(&*read, [entry] if entry.value == value));
@@ -149,7 +149,7 @@ impl Form {
             expanded.extend((self == Form::Docker && (value.contains('$') || is_other())).then_some(name.as_str()));
             text.push_str(&line.text);
             misread.extend((!line.is_common).then_some(name.as_str()));
-            no_variables.extend((!lines::is_variable(name)).then_some(name.as_str()));
+            no_variables.extend((!env_lines::is_variable(name)).then_some(name.as_str()));
         }
         let mut remarks = Vec::new();
         if !no_variables.is_empty() {

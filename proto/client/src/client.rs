@@ -22,14 +22,14 @@ use uuid::Uuid;
 pub use self::edits::EditObserver;
 use crate::{
     config::{BULK_BYTES, ClientConfig, ConfigError, Token},
-    connecting::{Link, Way},
+    connection::{Link, Way},
     error::ClientError,
+    error_text,
     gateway::GatewayFilter,
     node_choice::{Hint, NodeChoice},
     ping_timeout::{PING_TIMEOUT_MAX, PING_TIMEOUT_MIN},
     retry,
     timelines::{KnownTimelines, StreamTimeline},
-    words,
 };
 
 const REQUEST_ID: &str = "x-request-id";
@@ -362,7 +362,7 @@ impl Failure {
             Code::DeadlineExceeded => Says::Nothing,
             _ => match std::error::Error::source(status) {
                 None => Says::Why,
-                Some(cause) if words::is_of_trust(cause) => Says::NoTrust,
+                Some(cause) if error_text::is_of_trust(cause) => Says::NoTrust,
                 Some(_) => Says::NotThere,
             },
         };

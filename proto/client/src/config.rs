@@ -6,7 +6,7 @@ use tonic::transport::{Endpoint, Uri};
 use zeroize::Zeroizing;
 
 use crate::{
-    connecting::{REACH_MAX, Way, has_system_roots},
+    connection::{REACH_MAX, Way, has_system_roots},
     ping_timeout::{PING_INTERVAL, PING_TIMEOUT_MAX},
 };
 

@@ -3,7 +3,7 @@
 use tonic::{Code, Status, metadata::MetadataMap};
 use uuid::Uuid;
 
-use crate::{retry, words};
+use crate::{error_text, retry};
 
 /// A call that ended without its answer: refused by the cluster, or never answered.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -37,15 +37,15 @@ impl ClientError {
         }
         // What a node answers has nothing below it: these are its words.
         let cause = std::error::Error::source(status);
-        let message = cause.map_or_else(|| status.message().to_owned(), |cause| words::of(cause, endpoint));
+        let message = cause.map_or_else(|| status.message().to_owned(), |cause| error_text::of(cause, endpoint));
         let code = match status.code() {
             // No node has answered: that is all that is known.
             Code::Unknown | Code::Internal | Code::Cancelled if cause.is_some() => Code::Unavailable,
             code => code,
         };
         let case = match cause {
-            Some(_) if words::is_unknown_ca(&message) => Some("unknown-ca".to_owned()),
-            Some(cause) => words::is_of_trust(cause).then(|| "certificate".to_owned()),
+            Some(_) if error_text::is_unknown_ca(&message) => Some("unknown-ca".to_owned()),
+            Some(cause) => error_text::is_of_trust(cause).then(|| "certificate".to_owned()),
             None => text_of(status.metadata(), "holdfast-case").or_else(|| text_of(status.metadata(), "holdfast-reason")),
         };
         ClientError {

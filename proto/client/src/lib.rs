@@ -27,11 +27,12 @@ mod bulk;
 mod client;
 mod cloud_login;
 mod config;
-mod connecting;
+mod connection;
+mod dns;
 mod error;
+mod error_text;
 mod gateway;
 mod link_speed;
-mod names;
 mod node_choice;
 mod ping_timeout;
 mod proxy;
@@ -42,7 +43,6 @@ mod streams;
 #[doc(hidden)]
 pub mod testing;
 mod timelines;
-mod words;
 
 pub use proto::{Timeline, v1};
 pub use proto_cloud::{Cloud, IdentityError};
@@ -54,9 +54,9 @@ pub use crate::{
     cloud_login::{CloudLogin, CloudLoginError},
     config::{ClientConfig, ConfigError, Identity, Token},
     error::ClientError,
+    error_text::{is_unknown_ca, of as describe_failure},
     retry::{Attempt, names_overload, with_retries},
     services::*,
     streams::{Answers, ReadStream},
     timelines::KnownTimelines,
-    words::{is_unknown_ca, of as describe_failure},
 };

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tonic::transport::Uri;
 use tower::{BoxError, Service};
 
-use crate::{config::is_loopback, names::Names, words};
+use crate::{config::is_loopback, dns::Names, error_text};
 
 /// The proxy for one node.
 #[derive(Clone)]
@@ -47,9 +47,9 @@ impl Proxy {
     /// The error for a node that neither route reached.
     pub(crate) fn unreachable(&self, proxied: &dyn Error, direct: &dyn Error) -> BoxError {
         let host = self.intercept.uri().host().unwrap_or_default();
-        let (proxied, direct) = (words::of(proxied, ""), words::of(direct, ""));
+        let (proxied, direct) = (error_text::of(proxied, ""), error_text::of(direct, ""));
         let variable = if self.is_preferred { "HOLDFAST_PROXY" } else { "HTTPS_PROXY" };
-        format!("{} {variable} ({host}): {proxied}; directly: {direct}", words::THROUGH_PROXY).into()
+        format!("{} {variable} ({host}): {proxied}; directly: {direct}", error_text::THROUGH_PROXY).into()
     }
 }
 

@@ -4,8 +4,8 @@ use std::{error::Error, time::Duration};
 
 use tonic::{Status, transport::Uri};
 
-pub use crate::names::{LookUp, Names};
-use crate::{proxy, retry, words};
+pub use crate::dns::{LookUp, Names};
+use crate::{error_text, proxy, retry};
 
 /// Whether `node` is reached through a proxy when `NO_PROXY` is `exceptions`.
 #[must_use]
@@ -40,5 +40,5 @@ pub fn wait(attempt: u32) -> Duration {
 /// Why a call to `endpoint` has failed below gRPC.
 #[must_use]
 pub fn in_words(cause: &dyn Error, endpoint: &str) -> String {
-    words::of(cause, endpoint)
+    error_text::of(cause, endpoint)
 }

@@ -6,20 +6,20 @@
 //! # This crate never
 //! touches a disk or a socket, quotes what it reads.
 
+mod characters;
 mod names;
 pub mod pem;
-mod places;
+mod position;
 pub mod samples;
 mod shell;
-mod signs;
 pub mod starters;
 mod syntax;
 mod tokens;
 
+pub use characters::{called, is_typographic_quote, strange, unseen};
 pub use names::{at_home, mistyped, nearest, unknown};
-pub use places::{Places, place};
+pub use position::{Places, place};
 pub use shell::shell_word;
-pub use signs::{called, is_typographic_quote, strange, unseen};
 pub use syntax::not_toml;
 pub use tokens::TOKEN_FORMATS;
 

@@ -2,13 +2,13 @@
 //!
 //! Both deliver to an [`Inbox`], so that whatever is checked on arrival is checked for both.
 
-mod acknowledged;
+mod ack_tracker;
 pub mod channel;
-mod commits;
+mod coalesce;
 pub mod grpc;
 
-pub use acknowledged::{Acknowledged, LostLog};
-pub use commits::{AwaitedCommit, AwaitedCommits, Interest};
+pub use ack_tracker::{Acknowledged, LostLog};
+pub use coalesce::{AwaitedCommit, AwaitedCommits, Interest};
 
 use std::{io, path::PathBuf, sync::Arc};
 

@@ -12,24 +12,25 @@
 pub mod audit;
 mod check;
 mod entry;
+mod env_vars;
 mod names;
 mod owner;
-mod prune;
 mod restorable;
+mod retention;
 mod scratch;
 mod set;
 mod signed;
 mod store;
 mod succession;
 mod timelines;
-mod variables;
 
 pub use check::{CheckedEntry, EntryFault, Keys, check_entry, check_file};
 pub use entry::{ENTRY_EXTENSION, Entry, EntryError, EntryKind, file_name};
+pub use env_vars::{bare_value, is_of_a_service, is_store_variable};
 pub use names::SnapshotName;
 pub use owner::{Liveness, Owner, OwnerLock};
-pub use prune::{Keep, doomed};
 pub use restorable::Restorable;
+pub use retention::{Keep, doomed};
 pub use scratch::{keep_scratch_beside, keep_scratch_on_disk};
 pub use set::{BackupSet, Plan, PlanError, Wanted};
 pub use storage::{
@@ -39,4 +40,3 @@ pub use storage::{
 pub use store::{Abandoned, CONTINUOUS_FILES_MAX, LocalCopy, ObjectVersion, Store, StoreError, without_credentials};
 pub use succession::{Revocation, Succession};
 pub use timelines::{TimelineError, Timelines};
-pub use variables::{bare_value, is_of_a_service, is_store_variable};

@@ -9,7 +9,7 @@ use crate::{
     entropy::{self, Entropy},
     hex_field,
     key::{KEY_BYTES, Key},
-    seal_refusal::SealFileError,
+    seal_error::SealFileError,
     sealed::Binding,
     secret_bytes::SecretBytes,
 };

@@ -11,7 +11,7 @@ use subtle::ConstantTimeEq as _;
 
 use crate::{
     key::Key,
-    ring::{ROOTS_MAX, Ring},
+    root_keyring::{ROOTS_MAX, Ring},
 };
 
 /// Bytes of a challenge.

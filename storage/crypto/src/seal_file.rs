@@ -13,16 +13,16 @@ use crate::{
     hex_field,
     kdf::Kdf,
     key::Key,
-    ring::Ring,
+    root_keyring::Ring,
+    seal_error::EXTENDED_FORMAT,
     seal_key::SealKey,
-    seal_refusal::EXTENDED_FORMAT,
     sealed::{self, Binding, OpenError, Purpose},
     share::ShareSet,
 };
 
 pub use crate::{
+    seal_error::{FORMAT, SealFileError},
     seal_kind::SealKind,
-    seal_refusal::{FORMAT, SealFileError},
     sealed_with::{KMS_CIPHERTEXT_BYTES_MAX, KMS_SEALS_MAX, KMS_TEXT_BYTES_MAX, KmsReference, KmsSeal, SealedWith},
 };
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{hex_field, kdf::Kdf, seal_kind::SealKind, seal_refusal::SealFileError, sealed::Binding, share::ShareSet};
+use crate::{hex_field, kdf::Kdf, seal_error::SealFileError, seal_kind::SealKind, sealed::Binding, share::ShareSet};
 
 /// Longest text in a reference to a key management service, in bytes.
 pub const KMS_TEXT_BYTES_MAX: usize = 2048;

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     bytes_field,
     entropy::{self, Entropy},
+    injected_bugs,
     key::Key,
-    planted,
     sealed::{self, Binding, OpenError, Purpose},
     secret_bytes::SecretBytes,
 };
@@ -23,7 +23,7 @@ pub struct ValueScope {
 impl ValueScope {
     pub(crate) fn binding(&self, purpose: Purpose) -> Binding {
         let binding = Binding::new(purpose).bytes(&self.cluster);
-        if planted::is_back("environment-not-bound") { binding } else { binding.bytes(&self.environment) }
+        if injected_bugs::is_back("environment-not-bound") { binding } else { binding.bytes(&self.environment) }
     }
 }
 

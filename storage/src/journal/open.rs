@@ -9,18 +9,19 @@ use parking_lot::{Condvar, Mutex};
 use storage_crypto::Key;
 
 use super::{
-    JournalError, JournalHead, JournalOptions, aside,
+    JournalError, JournalHead, JournalOptions,
     handle::Inner,
     index::{Blocks, Index, JournalSegment, Located, Start},
+    quarantine,
     shared::{Shared, State, read_block},
 };
 use crate::{
     disk::Disk,
     segment::{
         FIRST_SEGMENT, Owner, SegmentError,
+        allocator::Maker,
         appender::{Appender, ROOM_SEGMENTS},
         frame::{FrameCodec, Stream},
-        maker::Maker,
         recovery::{self, Spare, Survey},
         segment_path,
     },
@@ -62,7 +63,7 @@ pub(crate) fn open(
         tail = blocks.found;
     }
     let discarded = segments.drain(..reset.unwrap_or(0)).map(|segment| segment.path).collect::<Vec<_>>();
-    aside::supersede(&*disk, dir, &[std::mem::take(&mut survey.stale), discarded].concat())
+    quarantine::supersede(&*disk, dir, &[std::mem::take(&mut survey.stale), discarded].concat())
         .map_err(SegmentError::io("setting aside superseded segments in", dir))?;
     if let Some(oldest) = segments.first() {
         head.first_seq = oldest.start.next_seq;

@@ -11,10 +11,9 @@ use parking_lot::{Condvar, Mutex};
 use storage_crypto::Entropy;
 
 use super::{
-    Block, JournalError, JournalHead, JournalStats, Landmark, StoredRecord,
-    aside::Aside,
-    corrupt,
+    Block, JournalError, JournalHead, JournalStats, Landmark, StoredRecord, corrupt,
     index::{self, BlockAt, Index, JournalSegment, Located, Lookup, Start},
+    quarantine::Aside,
 };
 use crate::{
     disk::Disk,

@@ -3,9 +3,9 @@
 use std::{io, path::PathBuf, sync::Arc, thread, time::Duration};
 
 use super::{
-    Block, aside,
+    Block,
     index::{BlockAt, JournalSegment, Start},
-    leaf_bytes,
+    leaf_bytes, quarantine,
     shared::{Shared, Task},
 };
 use crate::idle;
@@ -201,6 +201,6 @@ impl Writer {
         self.appender.leave_room()?;
         self.start_segment(start, 0)?;
         self.appender.sync()?;
-        aside::supersede(&*self.shared.disk, &self.shared.dir, &before)
+        quarantine::supersede(&*self.shared.disk, &self.shared.dir, &before)
     }
 }

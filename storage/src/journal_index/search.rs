@@ -1,6 +1,6 @@
 //! Records that fit, in their order: found by the index where it reaches, and by walking the journal elsewhere.
 
-use super::deed::Wanted;
+use super::activity::Wanted;
 use super::{JournalIndex, Source};
 use crate::journal::{JournalError, Landmark};
 use crate::workers::side_by_side;

@@ -6,8 +6,8 @@ use storage_crypto::Entropy;
 
 use super::{
     SegmentStart,
+    allocator::Maker,
     frame::{FrameCodec, Header, MARK_ALIGNMENT, frame_bytes, sealed_len},
-    maker::Maker,
     segment_path,
 };
 use crate::disk::DiskFile;

@@ -14,13 +14,13 @@ use std::{
 use storage_crypto::OpenError;
 
 use super::{
-    SegmentError, SegmentStart,
+    SegmentError, SegmentStart, allocator,
     appender::{Resume, Tail},
     frame::{ALIGNMENT, Frame, FrameCodec, HEADER_BYTES, Header, MARK_ALIGNMENT, claimed},
-    maker, segment_id, segment_path,
+    segment_id, segment_path,
 };
 use crate::disk::{Disk, DiskFile, read_all, read_exact_at};
-use crate::planted;
+use crate::injected_bugs;
 
 /// No segment is longer; a length beyond is damage, not something to allocate.
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 1 << 31;
@@ -311,7 +311,7 @@ fn refuse_damage(
     for offset in (from..written_end(bytes)).step_by(ALIGNMENT) {
         let Some(frame) = Frame::at(bytes, id, offset) else { continue };
         let Header { number, watermark, .. } = frame.header;
-        if watermark > stop && !planted::is_back("damage-cut-off") {
+        if watermark > stop && !injected_bugs::is_back("damage-cut-off") {
             let (at, at_offset) = stop_at.clone().unwrap_or_else(|| (path.to_owned(), 0));
             let why = format!(
                 "frame {stop} cannot be read, but frame {number} at offset {offset} of {} says that all before {watermark} were \
@@ -349,7 +349,7 @@ fn erase(path: &Path, file: &dyn DiskFile, bytes: &[u8], from: u64) -> Result<()
         // What was read may still be only in the page cache, after a crash of the process alone.
         return file.sync_data().map_err(SegmentError::io("syncing", path));
     };
-    maker::fill(file, (from + first) as u64, end as u64).map_err(SegmentError::io("erasing the torn tail of", path))
+    allocator::fill(file, (from + first) as u64, end as u64).map_err(SegmentError::io("erasing the torn tail of", path))
 }
 
 /// Where the zeros begin that a segment ends with. Most of a segment that is being written is zeros, and a node that starts waits for this.

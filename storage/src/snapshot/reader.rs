@@ -6,11 +6,11 @@ use std::{
 };
 
 use bytes::Bytes;
-use storage_crypto::{Key, OpenError, PublicKey, planted, sealed};
+use storage_crypto::{Key, OpenError, PublicKey, injected_bugs, sealed};
 
 use super::{
     CHUNK_BYTES_MAX, ChunkSeal, END, RECORDS, SnapshotError, SnapshotHeader, SnapshotSummary, header,
-    parts::{Part, Parts},
+    sections::{Part, Parts},
 };
 use crate::disk::{Disk, DiskFile};
 
@@ -115,7 +115,7 @@ impl Chunks<'_> {
     fn next(&mut self) -> Result<Option<Bytes>, SnapshotError> {
         let (number, digest) = (self.parts.chunks, self.parts.hasher.clone());
         let part = self.parts.next();
-        if part.is_err() && planted::is_back("half-snapshot-visible") {
+        if part.is_err() && injected_bugs::is_back("half-snapshot-visible") {
             let (records, bytes) = (self.records, self.parts.offset);
             self.summary = Some(SnapshotSummary { records, bytes, digest: [0; 32], signer: PublicKey([0; 32]) });
             return Ok(None);

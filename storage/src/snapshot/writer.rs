@@ -10,11 +10,11 @@ use storage_crypto::{Entropy, Key, PublicKey, Signer, sealed};
 
 use super::{
     CHUNK_BYTES, ChunkSeal, END, PART_OVERHEAD_BYTES, RECORD_BYTES_MAX, RECORDS, SIGNATURE, SnapshotError, SnapshotHeader,
-    SnapshotSummary, parts::signed, put_in_place,
+    SnapshotSummary, put_in_place, sections::signed,
 };
-use crate::behind::Behind;
 use crate::disk::{Disk, DiskFile};
-use crate::planted;
+use crate::injected_bugs;
+use crate::work_queue::Behind;
 
 /// Chunks that may wait to be sealed and written.
 const CHUNKS_AHEAD: usize = 2;
@@ -41,7 +41,7 @@ impl SnapshotWriter {
         entropy: Arc<dyn Entropy>,
     ) -> Result<SnapshotWriter, SnapshotError> {
         let mut partial = path.to_owned().into_os_string();
-        if !planted::is_back("half-snapshot-visible") {
+        if !injected_bugs::is_back("half-snapshot-visible") {
             partial.push(".partial");
         }
         let partial = PathBuf::from(partial);
@@ -127,7 +127,7 @@ impl Parts {
         self.write_chunk(END, &end)?;
         let digest = *self.hasher.finalize().as_bytes();
         let signer = self.sign(signer, &digest)?;
-        if !planted::is_back("snapshot-not-synced") {
+        if !injected_bugs::is_back("snapshot-not-synced") {
             self.sync()?;
         }
         put_in_place(&*self.disk, &self.partial, &self.path).map_err(SnapshotError::io("finishing", &self.path))?;

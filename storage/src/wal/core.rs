@@ -10,10 +10,10 @@ use super::{
     shared::Shared,
     view::{LiveSegment, WrittenRecord},
 };
-use crate::planted;
+use crate::injected_bugs;
 use crate::segment::{
+    allocator::Maker,
     appender::{Appender, Position},
-    maker::Maker,
 };
 
 /// A frame is cut at the record that takes its body to this length.
@@ -36,7 +36,7 @@ impl Work {
             Work::Append(entries) => entries.into_iter().map(|(index, payload)| Record::Entry(index, payload)).collect(),
             Work::Vote(vote) => vec![Record::Vote(vote)],
             Work::Committed(committed) => vec![Record::Committed(committed)],
-            Work::Truncate(_) if planted::is_back("truncation-forgotten") => Vec::new(),
+            Work::Truncate(_) if injected_bugs::is_back("truncation-forgotten") => Vec::new(),
             Work::Truncate(from) => vec![Record::Truncate(from)],
             Work::Purge(through, meta) => vec![Record::Purge(through, meta)],
         }
@@ -102,7 +102,7 @@ impl WalCore {
     pub(crate) fn write(&mut self, shared: &Shared, batch: Vec<Request>) {
         let Some(last) = batch.last().map(|request| request.op) else { return };
         let mut batch = batch;
-        if planted::is_back("committed-first") {
+        if injected_bugs::is_back("committed-first") {
             batch.iter_mut().for_each(|request| std::mem::replace(&mut request.done, Done::ignore()).call(Ok(())));
         }
         let failed = shared.state.lock().failed.clone();
@@ -132,7 +132,7 @@ impl WalCore {
         let mut durable = false;
         for record in batch.iter().flat_map(|request| &request.records) {
             durable |= !matches!(record, Record::Committed(_));
-            if matches!(record, Record::Vote(_)) && planted::is_back("vote-not-synced") {
+            if matches!(record, Record::Vote(_)) && injected_bugs::is_back("vote-not-synced") {
                 durable = false;
             }
             if !body.is_empty() && body.len() + record.encoded_len() > FRAME_BODY_BYTES {
@@ -142,9 +142,9 @@ impl WalCore {
             frame.push(record);
         }
         self.stage(&mut frame, &mut body, &mut written)?;
-        if durable && !planted::is_back("append-not-synced") {
+        if durable && !injected_bugs::is_back("append-not-synced") {
             let synced = self.appender.sync();
-            let ignored = synced.is_err() && planted::is_back("failed-sync-ignored");
+            let ignored = synced.is_err() && injected_bugs::is_back("failed-sync-ignored");
             written.syncs += u64::from(if ignored { false } else { synced? });
         } else {
             self.appender.flush()?;

@@ -17,9 +17,9 @@ use crate::{
     disk::Disk,
     segment::{
         FIRST_SEGMENT, Owner,
+        allocator::Maker,
         appender::{Appender, Position},
         frame::{Frame, FrameCodec, Stream},
-        maker::Maker,
         recovery::{self, Segment},
     },
 };

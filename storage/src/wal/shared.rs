@@ -21,8 +21,8 @@ use super::{
     view::{LiveSegment, Run, View},
 };
 use crate::segment::{
+    allocator::Maker,
     frame::{Frame, FrameCodec},
-    maker::Maker,
     recovery, segment_path,
 };
 use crate::workers::Wake;

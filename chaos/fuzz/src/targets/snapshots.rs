@@ -3,7 +3,7 @@
 use crate::input::{Input, part, stable};
 use std::path::Path;
 use std::sync::Arc;
-use storage::snapshot::check;
+use storage::snapshot::verify;
 use storage::{Contents, Disk, MemoryDisk, SnapshotHeader, SnapshotReader, SnapshotWriter, StatePoint};
 use storage_backup::{Checked, Entry, Succession};
 use storage_crypto::{Key, SeededEntropy, Signer};

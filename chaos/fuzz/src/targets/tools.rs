@@ -56,10 +56,10 @@ pub(super) fn bundles() -> Vec<Vec<u8>> {
 
 pub(super) fn dotenv(bytes: &[u8]) {
     let Ok(text) = documents::text::decode(bytes) else { return };
-    drop(documents::lines::of_docker(&text));
+    drop(documents::env_lines::of_docker(&text));
     let Ok((entries, _)) = documents::dotenv::parse(&text) else { return };
     let pairs = entries.iter().map(|entry| (entry.name.as_str(), entry.value.as_str()));
-    let written = documents::lines::all_for_shells(pairs).expect("what was read holds no zero byte");
+    let written = documents::env_lines::all_for_shells(pairs).expect("what was read holds no zero byte");
     let (again, _) = documents::dotenv::parse(&written).unwrap_or_else(|_| panic!("what was written does not read"));
     let pairs = |entries: &[documents::dotenv::Entry]| -> Vec<(String, String)> {
         entries.iter().map(|entry| (entry.name.clone(), entry.value.clone())).collect()

@@ -4,7 +4,7 @@ use crate::process::Bug;
 use crate::{Wanted, at_once, probes, process, say, show};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use storage::planted::BUGS;
+use storage::injected_bugs::BUGS;
 
 /// Whether one of the bugs was not found within the wanted number of seeds.
 pub(crate) fn missed(wanted: &Wanted) -> bool {

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio_util::codec::{Decoder as _, Encoder as _};
 
 use crate::Fault;
-use crate::wire::{Duplex, Wire};
+use crate::dialer::{Duplex, Wire};
 
 /// An attribute that no entry has (RFC 4511): the entry is wanted without any.
 pub(super) const NOTHING: &str = "1.1";

@@ -2,8 +2,8 @@
 
 use super::Mysql;
 use super::session::Session;
+use crate::dialer::Wire;
 use crate::replicas::{Member, Position};
-use crate::wire::Wire;
 use crate::{Answer, Fault};
 
 /// The threads that send the binary log, and whether one receives it. Without `PROCESS` they are not listed.

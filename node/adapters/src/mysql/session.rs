@@ -7,9 +7,9 @@ use super::accounts::Account;
 use super::grants::Grants;
 use super::passwords::{PARSEC, Way};
 use super::quoting::{account, text};
-use crate::entry::NoEntry;
-use crate::outside::SHORTER_NAME;
-use crate::wire::Wire;
+use crate::dialer::Wire;
+use crate::login_error::NoEntry;
+use crate::target::SHORTER_NAME;
 use crate::{Fault, Login, panics};
 
 /// In each session a backslash escapes, names stand in backticks, and no statement waits for long. `/*M!` is for MariaDB alone: without that mode

@@ -3,8 +3,8 @@
 use super::Postgres;
 use super::roles::Standing;
 use crate::Answer;
+use crate::dialer::Wire;
 use crate::replicas::{Member, Position};
-use crate::wire::Wire;
 
 /// Uses only columns that need no privilege. Logical streams have a database, and backup tools accept no clients.
 const POSITION: &str = "SELECT (SELECT count(*) FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid) WHERE a.datid IS NULL \

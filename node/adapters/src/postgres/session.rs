@@ -7,8 +7,8 @@ use tokio_postgres::error::{DbError, SqlState};
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage, SimpleQueryRow};
 
 use super::{name, text};
-use crate::entry::NoEntry;
-use crate::wire::Wire;
+use crate::dialer::Wire;
+use crate::login_error::NoEntry;
 use crate::{Fault, Login};
 
 /// Asks for TLS before anything else is said: its length and the code 80877103.

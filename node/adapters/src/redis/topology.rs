@@ -1,7 +1,7 @@
 //! Whether a connection names every server that clients log in to. Redis does not replicate users, so any other server keeps old passwords.
 
 use super::resp::Reply;
-use super::server::Session;
+use super::session::Session;
 use crate::Fault;
 
 /// One server's place among the others.

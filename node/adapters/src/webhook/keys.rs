@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Answered, Webhook};
 use crate::bounded::QUOTED_MIN;
-use crate::issuer::malformed;
+use crate::key_issuer::malformed;
 use crate::{Answer, Fault, Key, KeyIssuer, KeyList};
 
 const SCHEMA: &str = "holdfast/v1/keys";

@@ -2,7 +2,7 @@
 
 use super::holders::{self, Holder, Source};
 use super::permissions::{self, Permission, Permissions};
-use super::{remaining, texts};
+use super::{remaining_admins, texts};
 use node_domain::State;
 use node_domain::policy::Capability;
 use node_services::request::Transition;
@@ -63,7 +63,7 @@ pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
     for (policy, holders) in denied_before {
         report.risks.push(format!("a deny rule of the policy {policy} no longer applies to {}", names(transition, &holders)));
     }
-    remaining::report(transition, (&before, &after), &all_lost, report);
+    remaining_admins::report(transition, (&before, &after), &all_lost, report);
 }
 
 /// Every login that is not blocked, and every token that is not the session of one.

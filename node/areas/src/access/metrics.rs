@@ -1,6 +1,6 @@
 //! Metrics of the access inventory.
 
-use node_services::counted::{Metric, counter, gauge};
+use node_services::prometheus::{Metric, counter, gauge};
 
 pub(super) const METRICS: &[Metric] = &[
     gauge("holdfast_access_baseline_seq", "", "The last audit record in the newest access baseline of this node"),

@@ -1,7 +1,7 @@
 //! A question to the inventory, and the entries that answer it in one state.
 
 use super::holders::{self, Holder, KINDS};
-use super::{reach, routes, rules, texts};
+use super::{path_access, routes, rules, texts};
 use node_domain::ids::{Accessor, EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::Capability;
 use node_domain::secret::Secret;
@@ -142,7 +142,7 @@ impl Query {
     fn entry(&self, holder: &Holder<'_>) -> Option<v1::AccessEntry> {
         let mut entry = match &self.target {
             _ if !self.wants(holder.kind(), &holder.name) => return None,
-            Some(target) => reach::entry(holder, target)?,
+            Some(target) => path_access::entry(holder, target)?,
             None => v1::AccessEntry { rules: rules::of_holder(holder), ..holder.entry() },
         };
         let environments = &holder.token.terms.environments;

@@ -1,6 +1,6 @@
 //! Metrics of audit streams and of the audit backup. `cargo xtask bless` adds the table to `ops/docs/reference/metrics.md`.
 
-use node_services::counted::{Metric, counter, gauge};
+use node_services::prometheus::{Metric, counter, gauge};
 
 pub(super) const METRICS: &[Metric] = &[
     gauge(

@@ -4,7 +4,7 @@ use crate::feature::FeatureContext;
 use node_domain::State;
 use node_domain::areas::break_glass::Status;
 use node_domain::ids::Stamp;
-use node_services::counted::{Metric, gauge};
+use node_services::prometheus::{Metric, gauge};
 use std::time::Duration;
 
 const UPDATE_PERIOD: Duration = Duration::from_secs(2);

@@ -4,7 +4,7 @@ use super::profiles::parse_name;
 use super::service::{BreakGlassService, break_glass};
 use super::{signatures, views};
 use crate::derived_token::derived_token;
-use node_core::engine::sealing::new_token;
+use node_core::engine::barrier::new_token;
 use node_core::status::Refused;
 use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Signature, Status};
 use node_domain::ids::Accessor;

@@ -1,6 +1,6 @@
 //! Metrics of change requests. `cargo xtask bless` adds the table to `ops/docs/reference/metrics.md`.
 
-use node_services::counted::{Metric, gauge};
+use node_services::prometheus::{Metric, gauge};
 use node_services::request::ServiceContext;
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,7 +8,7 @@ use node_domain::State;
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::changes::{ChangeRequest, ChangesUpkeep};
 use node_domain::ids::Stamp;
-use node_services::counted::Metric;
+use node_services::prometheus::Metric;
 use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use std::time::Duration;
 

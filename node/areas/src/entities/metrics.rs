@@ -1,7 +1,7 @@
 //! Metrics of people. `cargo xtask bless` adds the table to `ops/docs/reference/metrics.md`.
 
 use crate::feature::FeatureContext;
-use node_services::counted::{Metric, gauge};
+use node_services::prometheus::{Metric, gauge};
 use std::time::Duration;
 
 /// Counting looks at all people, and their number changes slowly.

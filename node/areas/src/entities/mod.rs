@@ -11,7 +11,7 @@ pub(crate) mod views;
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use entity_service::EntitiesService;
 use group_service::GroupsService;
-use node_services::counted::Metric;
+use node_services::prometheus::Metric;
 use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::entities_server::EntitiesServer;

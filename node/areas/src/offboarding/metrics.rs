@@ -3,7 +3,7 @@
 use crate::feature::FeatureContext;
 use node_domain::State;
 use node_domain::areas::offboarding::OwnerState;
-use node_services::counted::{Metric, gauge};
+use node_services::prometheus::{Metric, gauge};
 use std::time::Duration;
 
 const UPDATE_PERIOD: Duration = Duration::from_secs(10);

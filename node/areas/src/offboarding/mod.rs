@@ -4,7 +4,7 @@ mod metrics;
 mod service;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
-use node_services::counted::Metric;
+use node_services::prometheus::Metric;
 use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::offboarding_server::OffboardingServer;

@@ -1,7 +1,7 @@
 //! Metrics of pipelines. `cargo xtask bless` adds the table to `ops/docs/reference/metrics.md`.
 
 use crate::feature::FeatureContext;
-use node_services::counted::{Metric, counter, gauge};
+use node_services::prometheus::{Metric, counter, gauge};
 use std::time::Duration;
 
 const UPDATE_PERIOD: Duration = Duration::from_secs(2);

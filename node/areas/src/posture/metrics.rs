@@ -5,7 +5,7 @@ use super::findings::{Finding, Kind};
 use node_domain::State;
 use node_domain::areas::posture::{Phase, TaskState};
 use node_domain::guard::Severity;
-use node_services::counted::{Metric, gauge};
+use node_services::prometheus::{Metric, gauge};
 
 pub(super) const METRICS: &[Metric] = &[
     gauge("holdfast_secrets_expiring", "", "Secrets within the lead time of their type's date or of their TTL"),

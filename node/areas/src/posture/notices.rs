@@ -3,11 +3,11 @@
 //! Every node follows the findings and the alerts, so a new leader repeats none.
 
 use super::findings::{Finding, Kind};
-use node_core::concern::Concern;
+use node_core::alert::Concern;
 use node_domain::areas::posture::limits::LEAD_MS_DEFAULT;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::Stamp;
-use node_domain::quoting::without_tokens;
+use node_domain::redaction::without_tokens;
 use node_domain::{State, limits};
 use std::collections::BTreeMap;
 

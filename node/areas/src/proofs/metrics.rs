@@ -4,7 +4,7 @@ use super::witnesses::last_cosigned;
 use node_domain::State;
 use node_domain::areas::proofs::SignedCheckpoint;
 use node_domain::ids::Stamp;
-use node_services::counted::{Metric, counter, gauge};
+use node_services::prometheus::{Metric, counter, gauge};
 use proto_proof::Witness;
 
 pub(super) const METRICS: &[Metric] = &[

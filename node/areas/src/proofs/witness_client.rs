@@ -1,7 +1,7 @@
 //! The witnesses in the settings, and the HTTP call `add-checkpoint` of C2SP `tlog-witness`.
 
-use node_core::ambient::{self, BootError, failed};
 use node_core::config::CheckpointsConfig;
+use node_core::platform::{self, BootError, failed};
 use node_domain::areas::proofs::WitnessRefusal;
 use node_services::outgoing::{Outgoing, chain};
 use proto_proof::merkle::Hash;
@@ -19,7 +19,7 @@ const ANSWER_BYTES_MAX: usize = 64 << 10;
 /// When the file is not a witness policy with a URL for each witness.
 pub fn load_witnesses(config: &CheckpointsConfig) -> Result<Arc<[Witness]>, BootError> {
     let Some(path) = &config.witnesses else { return Ok(Arc::default()) };
-    let bytes = ambient::read("checkpoints.witnesses", path)?;
+    let bytes = platform::read("checkpoints.witnesses", path)?;
     parse(&String::from_utf8_lossy(&bytes)).map_err(failed(format!("setting checkpoints.witnesses: read {}", path.display())))
 }
 

@@ -2,7 +2,7 @@
 
 use crate::feature::FeatureContext;
 use node_domain::areas::protection::Action;
-use node_services::counted::{Metric, counter, gauge};
+use node_services::prometheus::{Metric, counter, gauge};
 use std::time::Duration;
 
 const UPDATE_PERIOD: Duration = Duration::from_secs(2);

@@ -1,6 +1,6 @@
 //! The keys of one export. Every node derives them from the export's id, so nothing is stored and any node verifies a proof.
 
-use node_core::engine::sealing::Sealing;
+use node_core::engine::barrier::Sealing;
 use node_domain::Rejection;
 use node_domain::ids::{ClockTime, SecretId};
 use storage_crypto::entropy::{Entropy, random};

@@ -4,7 +4,7 @@ use super::export_keys::{Cursor, ExportId, ExportKeys};
 use super::values::{Leak, Values};
 use node_core::engine::View;
 use node_core::status::Refused;
-use node_core::strangers::shares::{Buckets, Measure};
+use node_core::unauthenticated::rate_limit::{Buckets, Measure};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::scan::{Consent, ScanCommand, Scope};
 use node_domain::folder::Folder;

@@ -12,7 +12,7 @@ mod values;
 
 use crate::feature::{Feature, FeatureContext};
 use handlers::ScanService;
-use node_services::counted::Metric;
+use node_services::prometheus::Metric;
 use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::scan_server::ScanServer;

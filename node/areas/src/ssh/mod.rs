@@ -8,7 +8,7 @@ mod tasks;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use handlers::SshService;
-use node_services::counted::Metric;
+use node_services::prometheus::Metric;
 use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::ssh_server::SshServer;

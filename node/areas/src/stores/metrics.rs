@@ -4,7 +4,7 @@ use crate::feature::FeatureContext;
 use node_domain::State;
 use node_domain::areas::stores::{CopyState, Direction, Progress, Route};
 use node_domain::ids::Stamp;
-use node_services::counted::{Metric, counter, gauge};
+use node_services::prometheus::{Metric, counter, gauge};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;

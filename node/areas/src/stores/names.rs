@@ -3,7 +3,7 @@
 use node_adapters::stores::StoreKind;
 use node_domain::areas::stores::{Direction, Route};
 use node_domain::ids::SecretPath;
-use node_domain::quoting::holds_token;
+use node_domain::redaction::holds_token;
 use std::fmt::Write as _;
 
 /// What the route's names start with in a store of this kind.

@@ -1,7 +1,7 @@
 //! Describes an uploaded segment, and records it in the Raft log.
 
 use super::Archive;
-use crate::engine::conduit::Lost;
+use crate::engine::forwarder::Lost;
 use node_domain::Command;
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::archive::{ArchiveUpkeep, ArchivedSegment};

@@ -8,23 +8,23 @@
 //! Any node that is low on disk space uploads segments itself, whatever their age ([`space`]). A paused node commits them after it
 //! has resumed ([`pending`]).
 
+mod archiver;
 pub(crate) mod backup;
 mod baseline;
 mod check;
 mod commit;
-mod moving;
 mod pending;
-mod reading;
+mod reader;
 mod search;
 mod space;
 
+pub use archiver::keep_moving;
 pub use backup::{BRANCH_HEAD, BackupStatus, BranchReader, UnrestoredSearch, keep_copying, keep_scrubbing};
 pub use baseline::{Baseline, BaselineError, BaselineId};
 pub use check::keep_checking;
 pub(crate) use commit::{describe_segment, read_stamp};
-pub use moving::keep_moving;
 pub(crate) use pending::PendingSegment;
-pub use reading::Reader;
+pub use reader::Reader;
 pub use search::PastSearch;
 pub use space::resume_bytes;
 pub(crate) use space::shares_file_system;

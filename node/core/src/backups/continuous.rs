@@ -5,7 +5,7 @@
 
 use super::divergence::snapshot_revision;
 use super::increment::NoIncrement;
-use super::saving::after;
+use super::manager::after;
 use super::{BackupError, Made, Saving, failed};
 use node_domain::ids::Stamp;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 
 use super::BackupError;
 use super::ownership::Writer;
-use crate::concern::Concern;
+use crate::alert::Concern;
 use crate::engine::Engine;
 use node_domain::guard::{AlertKind, Severity};
 use std::collections::BTreeSet;

@@ -2,8 +2,8 @@
 
 use super::{BackupError, failed};
 use crate::engine::View;
-use crate::engine::standing::{chain_decision, point};
-use crate::level::snapshot_format;
+use crate::engine::applied_state::{chain_decision, point};
+use crate::feature_level::snapshot_format;
 use bytes::Bytes;
 use node_domain::Batch;
 use proto_record::chain::Link;

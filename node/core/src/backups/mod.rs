@@ -7,25 +7,25 @@
 //! (`verification`). The rest of the cluster learns the results from the [`BackupTracker`].
 
 mod continuous;
+mod create;
 mod divergence;
 mod increment;
-mod making;
+mod location;
+mod manager;
 mod ownership;
-mod place;
 mod renewal;
 mod root_keys;
-mod saving;
 mod settings;
 mod settings_record;
 mod takeover;
 mod verification;
 
 pub use crate::engine::backup_tracker::{BackupProgress, BackupTracker, backup_service};
+pub use create::{Backups, Made};
 pub use increment::After;
-pub use making::{Backups, Made};
-pub use place::Place;
+pub use location::Place;
+pub use manager::{AuditBackup, Saving, TO_CALLER, saved};
 pub use root_keys::RootKeysInUse;
-pub use saving::{AuditBackup, Saving, TO_CALLER, saved};
 pub use settings::{SealSource, SettingsBackup};
 pub(crate) use settings_record::{RecordName, SavedSettings, SealParts, SettingsExport, SettingsRecord};
 pub use takeover::Takeover;

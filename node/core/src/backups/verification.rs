@@ -2,7 +2,7 @@
 
 use super::divergence::{has_foreign_file, snapshot_revision};
 use super::{BackupError, Saving};
-use crate::concern::Concern;
+use crate::alert::Concern;
 use crate::engine::backup_tracker::CHECK_EVERY;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::recovery::FOUNDING_EPOCH;

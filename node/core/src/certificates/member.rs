@@ -2,8 +2,8 @@
 //! peer certificate, which is always from the cluster's.
 
 use super::resolver::alternative_names;
-use super::verified;
-use crate::ambient::{self, BootError, failed};
+use super::validation;
+use crate::platform::{self, BootError, failed};
 use proto::tls::MEMBER_HINT;
 use raft::transport::grpc::peer_name;
 use rustls::client::WebPkiServerVerifier;
@@ -20,7 +20,7 @@ use x509_parser::extensions::GeneralName;
 /// # Errors
 /// When the file has no usable certificate.
 pub fn member_tls(ca_file: &Path, protocol: &[u8]) -> Result<ClientConfig, BootError> {
-    let verifier = MemberVerifier(verified::verifier(&ambient::read("tls.ca", ca_file)?)?);
+    let verifier = MemberVerifier(validation::verifier(&platform::read("tls.ca", ca_file)?)?);
     let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
     let builder = builder.with_safe_default_protocol_versions().map_err(failed("tls between nodes"))?;
     let mut config = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)).with_no_client_auth();
@@ -89,7 +89,7 @@ mod tests {
             kit::create_without_keys(&directory.path().join(name), &NodePlan::local(1, 7000)).unwrap();
         }
         let read = |file: &str| std::fs::read(directory.path().join(file)).unwrap();
-        let verifier = MemberVerifier(verified::verifier(&read("own/ca.pem")).unwrap());
+        let verifier = MemberVerifier(validation::verifier(&read("own/ca.pem")).unwrap());
         let accepts = |file: &str, host: &str| {
             let (chain, host) = (certificates("tls", &read(file)).unwrap(), ServerName::try_from(host).unwrap());
             verifier.verify_server_cert(&chain[0], &[], &host, &[], UnixTime::now()).is_ok()

@@ -1,7 +1,7 @@
 //! The public certificate: one from a CA that clients already trust, which a node presents beside the cluster's own.
 
 use super::resolver::{alternative_names, certified_key};
-use crate::ambient::{self, BootError, failed};
+use crate::platform::{self, BootError, failed};
 use rustls::sign::CertifiedKey;
 use std::path::Path;
 use std::sync::Arc;
@@ -28,8 +28,8 @@ impl PublicCertificate {
     }
 
     pub(super) fn read_unchecked(certificate: &Path, key: &Path) -> Result<PublicCertificate, BootError> {
-        let chain = ambient::read(CERTIFICATE_SETTING, certificate)?;
-        Ok(PublicCertificate { chain, key: Zeroizing::new(ambient::read(KEY_SETTING, key)?) })
+        let chain = platform::read(CERTIFICATE_SETTING, certificate)?;
+        Ok(PublicCertificate { chain, key: Zeroizing::new(platform::read(KEY_SETTING, key)?) })
     }
 
     pub(super) fn certified_key(&self) -> Result<Arc<CertifiedKey>, BootError> {

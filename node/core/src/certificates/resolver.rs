@@ -1,7 +1,7 @@
 //! Which of a node's certificates a connection to the client port gets.
 
 use super::{certificates, private_key};
-use crate::ambient::{BootError, failed};
+use crate::platform::{BootError, failed};
 use proto::tls::{KIT_CA_HINT, MEMBER_HINT};
 use rustls::client::verify_server_name;
 use rustls::crypto::aws_lc_rs;

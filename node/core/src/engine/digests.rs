@@ -1,6 +1,6 @@
-//! What a node remembers of the digests of its state, to compare with what most members had. Who compares, and when: `repair/checks.rs`.
+//! What a node remembers of the digests of its state, to compare with what most members had. Who compares, and when: `repair/consistency.rs`.
 
-use super::apart::CameApart;
+use super::divergence::CameApart;
 use node_domain::Batch;
 use node_domain::event::Event;
 use node_domain::ids::Revision;

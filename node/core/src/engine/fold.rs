@@ -1,15 +1,15 @@
 //! What each node does with committed batches: fold them into the state, chain their leaves into the journal, publish.
 
+use crate::engine::applied_state::Standing;
 use crate::engine::digests::Digests;
 use crate::engine::materializer::{Applied, Materializer};
 use crate::engine::payload_buffer::share_one_buffer;
 use crate::engine::snapshots::{IdleTrigger, Snapshots};
-use crate::engine::standing::Standing;
 use crate::engine::subscription::Activity;
 use crate::engine::values::{ValueKey, Values};
 use crate::engine::{Published, Sealing, View};
 use crate::fault;
-use crate::level::check_level;
+use crate::feature_level::check_level;
 use bytes::Bytes;
 use node_domain::ids::{EnvironmentName, Revision, SecretId, Stamp};
 use node_domain::keys::KeysEvent;
@@ -25,8 +25,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use storage::injected_bugs;
 use storage::journal::{Block, Journal};
-use storage::planted;
 use storage_crypto::sealed::key_version;
 
 /// The machine behind raft.
@@ -89,10 +89,10 @@ impl Fold {
         let mut batch: Batch = codec::decode(Kind::Batch, payload).map_err(|error| Unfit(error.to_string()))?;
         let mut folding = self.folding.lock();
         let View { state, chain } = &mut *folding;
-        if batch.based_on != state.revision() && planted::is_back("late-batch-applied") {
+        if batch.based_on != state.revision() && injected_bugs::is_back("late-batch-applied") {
             batch.based_on = state.revision();
         }
-        if planted::is_back("own-clock") {
+        if injected_bugs::is_back("own-clock") {
             let mut stamp = self.snapshots.now().0.max(state.stamp().0 + 1);
             for decision in &mut batch.decisions {
                 decision.stamp = Stamp(stamp);
@@ -292,7 +292,7 @@ impl Machine for Fold {
         let (snapshots, values, published) = (self.snapshots.clone(), self.values.clone(), self.published.clone());
         Box::new(move || {
             // After this the log may be purged, and journal and databases are all that is left of it.
-            if !planted::is_back("journal-not-synced") {
+            if !injected_bugs::is_back("journal-not-synced") {
                 journal.sync_blocking().map_err(io::Error::other)?;
             }
             snapshots.write(position, &Standing { state, chain }, &materializer, &values, &published)
@@ -333,7 +333,7 @@ impl Machine for Fold {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::standing::values_in;
+    use crate::engine::applied_state::values_in;
     use crate::testing::world;
     use node_domain::Command;
     use node_domain::command::Upkeep;

@@ -3,33 +3,33 @@
 //! [`Conduit`] takes a command on any node and brings it to the leader's [`proposer`], which decides and proposes; the
 //! [`fold::Fold`] applies what has committed on every node, feeds journal and [`materializer`], and publishes a [`View`].
 
-pub(crate) mod apart;
+pub mod applied_state;
 pub(crate) mod backup_tracker;
-pub mod conduit;
+pub mod barrier;
+mod batch_delay;
 pub mod contact;
-mod crowd;
 pub mod digests;
+pub(crate) mod divergence;
 pub(crate) mod fold;
-pub mod forward;
+pub mod forward_stream;
+pub mod forwarder;
 mod handle;
 pub mod materializer;
 mod payload_buffer;
 mod pins;
 pub mod proposer;
-mod role;
 pub mod rules;
-pub mod sealing;
 pub(crate) mod snapshots;
-pub mod standing;
 pub mod stores;
 pub mod subscription;
+mod timeline_role;
 pub mod values;
 pub(crate) mod view;
 
-pub use conduit::{Conduit, Lost};
+pub use barrier::Sealing;
+pub use forwarder::{Conduit, Lost};
 pub use handle::Engine;
 pub use pins::JournalPins;
-pub use role::NotLive;
-pub use sealing::Sealing;
+pub use timeline_role::NotLive;
 pub(crate) use values::Values;
 pub use view::{Published, View};

@@ -10,7 +10,7 @@ mod rebase;
 use crate::clock::agreed::AgreedClock;
 use crate::clock::{Clock, Pace};
 use crate::engine::Published;
-use crate::engine::crowd::Crowd;
+use crate::engine::batch_delay::Crowd;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesOrdered;
@@ -24,7 +24,7 @@ use rebase::Rebaser;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::planted;
+use storage::injected_bugs;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -303,7 +303,7 @@ impl Proposer {
         };
         if self.gathering.decisions.is_empty() {
             self.gathering.based_on = head.revision();
-            if planted::is_back("stale-head") && self.pipeline.is_empty() {
+            if injected_bugs::is_back("stale-head") && self.pipeline.is_empty() {
                 self.gathering.based_on = self.published.view().state.revision();
             }
         }
@@ -430,14 +430,14 @@ impl Proposer {
 
 /// Bugs that were put back: what was decided in an earlier term is taken for the ground of today.
 fn keeps_old_head() -> bool {
-    planted::is_back("stale-head") || planted::is_back("late-batch-applied")
+    injected_bugs::is_back("stale-head") || injected_bugs::is_back("late-batch-applied")
 }
 
 /// Answers before the commit, where a bug that does so was put back.
 fn too_early(reply: ReplyTo, index: u64, decision: &Decision, answer: &Result<Answer, Rejection>) -> ReplyTo {
     let is_read = matches!(answer, Ok(Answer::Readable(_)));
     let bug = if is_read { "reveal-before-record" } else { "answer-before-commit" };
-    if !planted::is_back(bug) || decision.events.is_empty() {
+    if !injected_bugs::is_back(bug) || decision.events.is_empty() {
         return reply;
     }
     reply.send(Ok(Decided::new(index, answer.clone())));

@@ -10,14 +10,14 @@ mod restore;
 pub(crate) use idle::IdleTrigger;
 pub(crate) use restore::Restored;
 
-use crate::ambient::Ambient;
+use crate::engine::applied_state::{Record, Standing, values_of};
 use crate::engine::materializer::Materializer;
-use crate::engine::standing::{Record, Standing, values_of};
 use crate::engine::stores::Stores;
 use crate::engine::values::{ValueKey, Values};
 use crate::engine::{Published, Sealing};
 use crate::fault;
-use crate::level::snapshot_format;
+use crate::feature_level::snapshot_format;
+use crate::platform::Ambient;
 use node_domain::ids::ClockTime;
 use node_domain::sealed::Payload;
 use node_domain::state::{Environment, EnvironmentAbout, Piece};
@@ -30,8 +30,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::disk::is_disk_failure;
+use storage::injected_bugs;
 use storage::materialized::MaterializedError;
-use storage::planted;
 use storage::snapshot::{SnapshotError, read_header};
 use storage::{Contents, Disk, Owner, SnapshotHeader, SnapshotReader, SnapshotWriter};
 use storage_crypto::entropy::Entropy;
@@ -184,7 +184,7 @@ impl Snapshots {
         let mut push = |record: &Record| writer.push(&record.encode()).map_err(io::Error::other);
         push(&Record::Chain(standing.chain))?;
         for piece in standing.state.pieces() {
-            if matches!(piece, Piece::Receipt(_)) && planted::is_back("receipts-not-in-snapshots") {
+            if matches!(piece, Piece::Receipt(_)) && injected_bugs::is_back("receipts-not-in-snapshots") {
                 continue;
             }
             push(&Record::Piece(piece))?;
@@ -193,7 +193,7 @@ impl Snapshots {
             std::thread::sleep(std::time::Duration::from_secs(3));
         }
         for environment in standing.state.environments() {
-            if planted::is_back("values-not-in-snapshots") {
+            if injected_bugs::is_back("values-not-in-snapshots") {
                 continue;
             }
             let name = &environment.about.name;
@@ -355,8 +355,8 @@ pub(crate) fn complete_in(disk: &dyn Disk, directory: &Path) -> io::Result<Vec<P
 mod tests {
     use super::*;
     use crate::engine::View;
+    use crate::engine::applied_state::values_in;
     use crate::engine::materializer::Applied;
-    use crate::engine::standing::values_in;
     use crate::testing::world;
     use node_domain::ids::EnvironmentName;
     use storage::MemoryDisk;

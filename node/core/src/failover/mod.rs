@@ -13,7 +13,7 @@ pub use plan::Plan;
 pub use service::failover_service;
 
 use crate::engine::Published;
-use crate::engine::standing::Standing;
+use crate::engine::applied_state::Standing;
 use crate::gate::Gate;
 use crate::repair::peers::{RepairPeers, is_of_a_node};
 use crate::repair::records::missing_before;

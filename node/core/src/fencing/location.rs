@@ -1,8 +1,8 @@
 //! Each node's own view of its backup location: whether it has a successor, and whether it is the one that the leader writes to.
 
 use super::{Fence, PERIOD};
+use crate::alert::Concern;
 use crate::backups::BackupError;
-use crate::concern::Concern;
 use node_domain::guard::{AlertKind, Severity};
 use std::ops::Range;
 use std::time::Duration;

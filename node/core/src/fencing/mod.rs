@@ -16,8 +16,8 @@ pub use peers::{Announcer, signed_succession, timelines_service};
 pub(crate) use predecessors::write_predecessors;
 pub use unfence::{Unfenced, unfence, wait_until_unfenced};
 
+use crate::alert::Concern;
 use crate::backups::Place;
-use crate::concern::Concern;
 use crate::engine::Engine;
 use crate::failover::Promoter;
 use crate::gate::Gate;

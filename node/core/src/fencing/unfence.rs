@@ -1,10 +1,10 @@
 //! Undoes a wrong fence. One machine signs a revocation into the backup location, where the other fenced nodes find it.
 
 use super::marker::{Marker, lift};
-use crate::ambient::{Ambient, BootError, failed};
 use crate::backups::Place;
 use crate::config::Config;
-use crate::seal::unsealing::unseal_offline;
+use crate::platform::{Ambient, BootError, failed};
+use crate::seal::unseal::unseal_offline;
 use std::time::Duration;
 use storage_backup::{Liveness, Revocation, Store};
 use storage_crypto::hex;

@@ -6,7 +6,7 @@
 //! | switch | old, new | new | |
 //! | finish | new | new | |
 
-use super::issuing::{authority_named, nodes_of, renew, replace};
+use super::issue::{authority_named, nodes_of, renew, replace};
 use super::{KitError, node_directory, read};
 use crate::certificates::renewal::kit_issuer;
 use crate::certificates::{CaStep, today};

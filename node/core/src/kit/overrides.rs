@@ -1,6 +1,6 @@
 //! `holdfastd kit --set`: settings that are written into the nodes' files, so that nobody has to edit those.
 
-use super::issuing::{add_names, is_foreign, names_in, nodes_of, replace};
+use super::issue::{add_names, is_foreign, names_in, nodes_of, replace};
 use super::node_config::settings;
 use super::public_certificate::settings_in;
 use super::{KitError, NodePlan, node_directory};

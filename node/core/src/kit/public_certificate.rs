@@ -1,7 +1,7 @@
 //! Certificates of another CA in a kit: installing the public certificate, and giving a new node what the others present to clients.
 
 use super::ca::{self, Bundle};
-use super::issuing::{is_foreign, names_in, nodes_of, replace};
+use super::issue::{is_foreign, names_in, nodes_of, replace};
 use super::{KitError, node_directory, read};
 use crate::certificates::{PublicCertificate, covers};
 use crate::config::{Config, TlsConfig};

@@ -1,8 +1,8 @@
 //! The directory that all read nodes share: settings, certificates and the seal, but no identity and no CA key.
 
-use super::issuing::{add_names, issuer_of};
+use super::issue::{add_names, issuer_of};
 use super::public_certificate::carry_over;
-use super::{KitError, NodePlan, adding, lay_out_with, newest_seal, node_directory, read, settings, write_private};
+use super::{KitError, NodePlan, lay_out_with, newest_seal, node_directory, read, settings, shared_settings, write_private};
 use crate::config::{AdvertiseConfig, Config, ListenConfig, NodeConfig, ScalingConfig};
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 /// When the kit is incomplete, or the directory exists.
 pub fn add_read_nodes(directory: &Path, names: &[String]) -> Result<PathBuf, KitError> {
     let (issuer, ca_pem) = issuer_of(directory)?;
-    let nodes = adding::all_settings(directory);
+    let nodes = shared_settings::all_settings(directory);
     let first = nodes.first().ok_or_else(|| KitError::Plan(format!("{} has no node with settings", directory.display())))?;
     let addresses: Vec<String> = nodes.iter().map(|node| node.member().client_address).collect();
     let plan = NodePlan {
@@ -22,7 +22,7 @@ pub fn add_read_nodes(directory: &Path, names: &[String]) -> Result<PathBuf, Kit
         client: "localhost:7100".into(),
         peer: "localhost:7200".into(),
     };
-    let alike = adding::alike(settings(&plan), first.clone());
+    let alike = shared_settings::alike(settings(&plan), first.clone());
     let config = Config {
         node: NodeConfig { id: 0, ..alike.node.clone() },
         listen: ListenConfig { health: Some("[::]:7300".into()), ..alike.listen.clone() },

@@ -2,7 +2,7 @@
 
 use crate::config::text;
 use crate::seal::Unsealed;
-use crate::seal::desk::read_seal;
+use crate::seal::manager::read_seal;
 use std::path::{Path, PathBuf};
 use storage_crypto::{Key, SealFile, SealKey};
 
@@ -26,6 +26,6 @@ impl SealCopies {
 
     /// Opens a seal file with any of the keys.
     pub(crate) fn open(&self, file: &SealFile) -> Option<Unsealed> {
-        self.keys.iter().find_map(|key| crate::seal::phases::open(file, file.seal_key(key.duplicate())).ok())
+        self.keys.iter().find_map(|key| crate::seal::unseal_key::open(file, file.seal_key(key.duplicate())).ok())
     }
 }

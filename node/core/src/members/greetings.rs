@@ -1,8 +1,8 @@
 //! What members tell each other every few seconds, whoever leads: what time it is, where they are, and which settings they have.
 
+use super::addresses::Places;
+use super::admission::REMOVED;
 use super::all_prove;
-use super::gate::REMOVED;
-use super::places::Places;
 use super::settings::MemberSettings;
 use crate::clock::agreed::AgreedClock;
 use crate::config::Config;

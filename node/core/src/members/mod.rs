@@ -1,20 +1,20 @@
 //! Keeping the journal and the state told of who belongs to the cluster: the node that leads reports what replication has, and every node
 //! says what it understands.
 
+pub(crate) mod addresses;
+mod admission;
 pub mod auto_promotion;
-mod gate;
+mod flapping;
 pub mod greetings;
+pub mod liveness;
 pub mod moved;
 pub mod placement;
-pub(crate) mod places;
 mod proof;
 pub mod read_nodes;
-mod returns;
 pub mod settings;
-pub mod silence;
 pub mod standby;
 
-pub use gate::AdmittedPeers;
+pub use admission::AdmittedPeers;
 pub use proof::RingProof;
 pub(crate) use proof::all_prove;
 

@@ -4,7 +4,7 @@
 //! never made up again; everything else is, from what the node has or from the other members, and proves itself before it is believed.
 
 pub mod address_book;
-pub mod checks;
+pub mod consistency;
 pub mod peers;
 pub mod records;
 pub mod scrub;

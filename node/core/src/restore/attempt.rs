@@ -2,10 +2,10 @@
 //!
 //! That is how a test copy is activated. It never becomes live itself, because it has trial changes and lacks what production did since.
 
-use super::beginning::{ASIDE, undo};
 use super::planner::{Intent, Plan};
+use super::timeline_start::{ASIDE, undo};
 use crate::engine::Sealing;
-use crate::unfinished::RECOVERING;
+use crate::restore_markers::RECOVERING;
 use node_domain::ids::{Accessor, TokenHash};
 use serde::{Deserialize, Serialize};
 use std::io;

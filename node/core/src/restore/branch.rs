@@ -1,10 +1,10 @@
 //! Exports the records that a node of an old primary wrote after a promotion.
 
 use super::survivor::{Survivor, catch_journal_up, chain_point, given_back, holding, survivor};
-use crate::ambient::{Ambient, BootError, failed};
 use crate::archive::backup::write_branch;
 use crate::config::Config;
-use crate::opening::open_journal;
+use crate::data_dir::open_journal;
+use crate::platform::{Ambient, BootError, failed};
 use node_domain::ids::Revision;
 use node_domain::recovery::Branch;
 use std::io;

@@ -3,12 +3,12 @@
 //! A cluster that has lost a node goes on, and may still reach the location. Its incremental snapshots then hold what that node lacks, such as
 //! a password that it has already set in a database.
 
-use super::choose::{Trusted, list, open_store};
 use super::fold::{Folded, reader};
 use super::loss::Sources;
 use super::planner::Alternatives;
+use super::selection::{Trusted, list, open_store};
 use crate::backups::Place;
-use crate::engine::standing::{Standing, values_in};
+use crate::engine::applied_state::{Standing, values_in};
 use crate::engine::{Sealing, View};
 use crate::failover::SURVEY_TIMEOUT;
 use crate::seal::Unsealed;

@@ -1,10 +1,10 @@
 //! Folds a full snapshot and increments up to a point.
 
 use super::Progress;
-use super::choose::Chosen;
-use super::plan::Point;
+use super::options::Point;
+use super::selection::Chosen;
 use super::values::Spilled;
-use crate::engine::standing::{Standing, values_in};
+use crate::engine::applied_state::{Standing, values_in};
 use crate::engine::values::ValueKey;
 use node_domain::sealed::Payload;
 use node_domain::{Batch, Decision};

@@ -1,6 +1,6 @@
 //! What a backup location has besides snapshots, and how recent its history is.
 
-use super::choose::{Chosen, Trusted, list, open_store};
+use super::selection::{Chosen, Trusted, list, open_store};
 use crate::backups::{RecordName, SavedSettings, SettingsRecord};
 use crate::config::Config;
 use crate::seal::Unsealed;

@@ -6,22 +6,22 @@
 
 mod attempt;
 mod audit_history;
-mod beginning;
 mod branch;
 mod catch_up;
-mod choose;
 mod fold;
 mod locations;
 mod loss;
 mod new_kit;
-mod plan;
+mod options;
 mod planner;
 mod promotion;
 mod recover;
 mod rejoin;
 mod sealed_members;
 mod search;
+mod selection;
 mod survivor;
+mod timeline_start;
 mod unseal;
 mod values;
 
@@ -32,37 +32,37 @@ pub use catch_up::BackupSurvey;
 pub use fold::Folded;
 pub use loss::{ChangeList, Loss, LostChange};
 pub use new_kit::NewKit;
-pub use plan::{Point, Wish};
+pub use options::{Point, Wish};
 pub use planner::Intent;
 pub use promotion::{promote, undo_promotion};
 pub use recover::{RecoverOptions, RecoverReport, recover};
 pub use rejoin::{OldNode, set_aside};
 pub use survivor::{Holding, inspect};
 
-use crate::ambient::{Ambient, BootError, failed};
 use crate::config::Config;
+use crate::data_dir::{Local, open_local};
 use crate::engine::Sealing;
-use crate::engine::sealing::new_token;
-use crate::engine::standing::Standing;
-use crate::opening::{Local, open_local};
+use crate::engine::applied_state::Standing;
+use crate::engine::barrier::new_token;
 use crate::ownership::give_to_owner;
+use crate::platform::{Ambient, BootError, failed};
 use crate::seal::Unsealed;
 use attempt::Attempt;
-use beginning::{Beginning, begin, check_empty, mark_restoring};
-use choose::{Chosen, Trusted, choose, open_store};
 use fold::fold;
 use node_domain::State;
 use node_domain::ids::TokenHash;
 use node_domain::recovery::{RecoveryEvent, Restored};
-use plan::members;
+use options::members;
 use planner::{Alternatives, Plan, Planner};
 use raft::timeline::{next_position, read_position};
+use selection::{Chosen, Trusted, choose, open_store};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::{Disk, Identity};
 use storage_backup::Restorable;
 use storage_crypto::hex;
+use timeline_start::{Beginning, begin, check_empty, mark_restoring};
 
 const NO_BACKUPS: &str = "backup.to is not in this node's settings: set it on every node, or the cluster saves no backups";
 
@@ -135,7 +135,7 @@ pub async fn restore(
     wish: &Wish,
     progress: Progress<'_>,
 ) -> Result<RestoreReport, BootError> {
-    let unsealed = crate::seal::unsealing::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
+    let unsealed = crate::seal::unseal::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
     let members = members(wish, config).map_err(failed("the members of the new cluster"))?;
     let backup = read_backup(&unsealed, ambient, wish, progress).await?;
     let differences = match wish.intent {
@@ -248,7 +248,7 @@ fn start_attempt(
     let hash = local.sealing.token_hash(&token);
     let noted = mark_restoring(disk, data).and_then(|()| Attempt::write(disk, data, plan, others, Some(&hash)));
     noted.map_err(failed("write the data directory"))?;
-    plan::write_token(file, &token).map_err(unwritten())?;
+    options::write_token(file, &token).map_err(unwritten())?;
     crate::fault::point("restore: token written");
     Ok(hash)
 }
@@ -319,7 +319,7 @@ fn restored(chosen: &Chosen, standing: &Standing, epoch: u32) -> Restored {
         files: chosen.files.iter().map(|(entry, _)| entry.file.clone()).collect(),
         from: chosen.place.clone(),
         digest: digest.unwrap_or_default(),
-        by: plan::operator(),
+        by: options::operator(),
     }
 }
 

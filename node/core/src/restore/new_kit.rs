@@ -1,15 +1,15 @@
 //! The offline part of `holdfast install --restore`: a new kit whose only node has the lost cluster's state, settings and seal.
 
 use super::locations::{Location, recency};
-use super::plan::Wish;
+use super::options::Wish;
 use super::planner::Intent;
 use super::unseal::{CURRENT_KEY, OperatorKeys};
 use super::{Backup, Progress, RestoreReport, search, write_node};
-use crate::ambient::{Ambient, BootError, failed};
 use crate::backups::{SavedSettings, SettingsRecord};
 use crate::config::{Config, SealConfig};
 use crate::kit::{self, NodePlan};
 use crate::ownership::give_to_owner;
+use crate::platform::{Ambient, BootError, failed};
 use crate::seal::Unsealed;
 use crate::seal::kms::Keeper;
 use raft::timeline::read_position;

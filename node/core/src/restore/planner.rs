@@ -1,13 +1,13 @@
 //! The decisions that a restore, a quorum recovery and a forced promotion share: the new epoch, whether it is live, and what it carries
 //! over from later records. Planning writes nothing, so a preview is the same code without the last step.
 
-use super::beginning::fork_at;
-use super::choose::open_store;
 use super::loss::{self, Loss, Reapply, Sources};
-use super::plan::epoch_after;
-use crate::ambient::Ambient;
-use crate::engine::standing::Standing;
+use super::options::epoch_after;
+use super::selection::open_store;
+use super::timeline_start::fork_at;
+use crate::engine::applied_state::Standing;
 use crate::fencing::Takeover;
+use crate::platform::Ambient;
 use node_domain::Event;
 use node_domain::recovery::Fork;
 use std::collections::BTreeMap;

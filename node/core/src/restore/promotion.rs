@@ -1,18 +1,18 @@
 //! Rewrites a standby's data directory for a promotion, between two runs of the node in one process.
 
-use super::beginning::{Beginning, JOURNAL_PARTS, begin_over, prepare, swap, undo, unmark};
 use super::catch_up::CatchUp;
 use super::fold::reader;
 use super::loss::Reapply;
 use super::planner::{Intent, Plan, Planner};
 use super::survivor::{Survivor, catch_journal_up, chain_point, check_believed, fold_log, holding};
-use crate::ambient::Ambient;
+use super::timeline_start::{Beginning, JOURNAL_PARTS, begin_over, prepare, swap, undo, unmark};
 use crate::config::Config;
+use crate::data_dir::{Local, open_journal, open_local, open_wal};
+use crate::engine::applied_state::Standing;
 use crate::engine::snapshots;
-use crate::engine::standing::Standing;
 use crate::failover::{Restart, SEED};
 use crate::fault;
-use crate::opening::{Local, open_journal, open_local, open_wal};
+use crate::platform::Ambient;
 use crate::seal::Unsealed;
 use node_domain::recovery::{Failover, Recovered, RecoveryEvent};
 use node_domain::{Event, limits};

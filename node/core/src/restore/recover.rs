@@ -5,18 +5,18 @@
 
 use super::Progress;
 use super::attempt::Attempt;
-use super::beginning::{Beginning, JOURNAL_PARTS, begin_over};
 use super::catch_up::CatchUp;
 use super::loss::{Loss, Reapply};
-use super::plan::operator;
+use super::options::operator;
 use super::planner::{Intent, Plan, Planner};
 use super::survivor::{Holding, Survivor, catch_journal_up, check_believed, given_back, holding, open_stopped, read_stopped};
-use crate::ambient::{Ambient, BootError, failed};
+use super::timeline_start::{Beginning, JOURNAL_PARTS, begin_over};
 use crate::backups::TO_CALLER;
 use crate::certificates::Certificates;
 use crate::config::Config;
 use crate::kit::NodePlan;
 use crate::members::RingProof;
+use crate::platform::{Ambient, BootError, failed};
 use crate::repair::address_book;
 use crate::repair::peers::RepairPeers;
 use node_domain::State;

@@ -4,10 +4,10 @@
 //! pinned to it so that no node of the old one can use it.
 
 use super::attempt;
-use super::beginning::{ASIDE, PARTS, unmark};
+use super::timeline_start::{ASIDE, PARTS, unmark};
 use crate::config::Config;
+use crate::data_dir::{PINNED_EPOCH, pinned_epoch};
 use crate::fencing::{MARKER, check_marker};
-use crate::opening::{PINNED_EPOCH, pinned_epoch};
 use crate::ownership::give_to_owner;
 use serde::Serialize;
 use std::io;

@@ -1,11 +1,11 @@
 //! Finds the newest history that this machine can reach. The location that the operator names may be a copy, or a former one.
 
 use super::locations::{Location, has_later_records, recency};
-use super::plan::{Point, Wish};
+use super::options::{Point, Wish};
 use super::planner::Intent;
 use super::unseal::OperatorKeys;
 use super::{Backup, Progress, read_backup};
-use crate::ambient::{Ambient, BootError, failed};
+use crate::platform::{Ambient, BootError, failed};
 use crate::seal::Unsealed;
 use std::collections::BTreeSet;
 use storage_backup::{Restorable, without_credentials};

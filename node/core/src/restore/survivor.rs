@@ -1,16 +1,16 @@
 //! Reads the data directory of a stopped node, up to the end of its log.
 
-use super::beginning::{is_cut_short, undo};
 use super::fold::Folded;
+use super::timeline_start::{is_cut_short, undo};
 use super::values::Spilled;
-use crate::ambient::{Ambient, BootError, failed};
 use crate::config::Config;
-use crate::engine::apart::CameApart;
+use crate::data_dir::{Local, open_journal, open_local, open_wal};
+use crate::engine::applied_state::{Standing, chain_decision, values_in};
+use crate::engine::divergence::CameApart;
 use crate::engine::snapshots;
-use crate::engine::standing::{Standing, chain_decision, values_in};
-use crate::opening::{Local, open_journal, open_local, open_wal};
 use crate::ownership::give_to_owner;
-use crate::unfinished::check_not_restoring;
+use crate::platform::{Ambient, BootError, failed};
+use crate::restore_markers::check_not_restoring;
 use bytes::Bytes;
 use node_domain::ids::Revision;
 use node_domain::recovery::ChainPoint;
@@ -110,7 +110,7 @@ pub(super) async fn open_stopped(
         let cause = format!("{} contains no log, so the cluster cannot be recovered from this node", data.display());
         return Err(BootError { doing: "the data directory".into(), cause });
     }
-    let unsealed = crate::seal::unsealing::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
+    let unsealed = crate::seal::unseal::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
     let local = open_local(config, ambient, unsealed).map_err(|mut error| {
         if matches!(DataDirLock::acquire(data), Err(IdentityError::InUse { .. })) {
             error.cause.push_str(". If this node is running, stop it and run this command again");

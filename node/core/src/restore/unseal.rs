@@ -3,7 +3,7 @@
 use super::locations::Location;
 use crate::kit::SealCopies;
 use crate::seal::kms::Keeper;
-use crate::seal::{Unsealed, phases};
+use crate::seal::{Unsealed, unseal_key};
 use std::path::Path;
 use storage_crypto::{SealKey, SealedWith};
 use zeroize::Zeroizing;
@@ -26,7 +26,7 @@ impl OperatorKeys {
             } else if texts.is_empty() {
                 Err(format!("the kit's seal is of kind {}", file.kind()))
             } else {
-                phases::key_for(file, &texts).map_err(|error| error.to_string()).and_then(|key| phases::open(file, key))
+                unseal_key::key_for(file, &texts).map_err(|error| error.to_string()).and_then(|key| unseal_key::open(file, key))
             };
             match opened {
                 Ok(seal) => copies.keys.push(seal.key.key().duplicate()),
@@ -40,7 +40,7 @@ impl OperatorKeys {
     pub(super) fn open(&mut self, locations: &[Location]) -> Result<Vec<Unsealed>, String> {
         let mut files = self.copies.files.clone();
         for record in locations.iter().flat_map(|location| &location.records).filter_map(|(_, record)| record.as_ref().ok()) {
-            let combined = record.shares.clone().and_then(|set| phases::key_from(&SealedWith::Shamir(set), &self.texts).ok());
+            let combined = record.shares.clone().and_then(|set| unseal_key::key_from(&SealedWith::Shamir(set), &self.texts).ok());
             self.copies.keys.extend(combined.map(|key| key.key().duplicate()));
             files.extend(self.copies.keys.iter().find_map(|key| record.seal_file(key)));
         }

@@ -3,7 +3,7 @@
 //! Two files cannot change atomically. The new key is staged beside the old one, then the seal file changes, and then the staged key takes
 //! the place of the old one. After a crash in between, the staged key opens the seal.
 
-use super::unsealing::open_with_key_at;
+use super::unseal::open_with_key_at;
 use std::io;
 use std::path::{Path, PathBuf};
 use storage::disk::{self, Disk};

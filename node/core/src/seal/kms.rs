@@ -3,11 +3,11 @@
 //! The service is away sometimes, and its answer may take a while: a node that cannot open its seal stays sealed, says why in its seal's
 //! status, and asks again, less and less often. See `node-kms` for what the service sees and what it is told.
 
-use super::custody::Unsealed;
-use super::desk::SealDesk;
-use super::{kms_clients, phases};
-use crate::ambient::Ambient;
+use super::manager::SealDesk;
+use super::store::Unsealed;
+use super::{kms_clients, unseal_key};
 use crate::config::SealConfig;
+use crate::platform::Ambient;
 use crate::status::Refused;
 use node_kms::{Context, KmsError, Patience};
 use proto_time::Backoff;
@@ -171,7 +171,7 @@ impl Keeper {
     async fn open_at(&self, file: &SealFile, seal: &KmsSeal) -> Result<Unsealed, Unopened> {
         let kms = kms_clients::connect(seal, &self.config, &self.ambient, Patience::default()).await?;
         let key = kms.decrypt(&seal.kms.encrypted_seal_key, &Context::of_cluster(file.cluster())).await?;
-        phases::open(file, file.seal_key(key)).map_err(Unopened::Seal)
+        unseal_key::open(file, file.seal_key(key)).map_err(Unopened::Seal)
     }
 
     /// The seal key as `holdfast operator root` takes it, from whoever may use the service's key.
@@ -217,7 +217,7 @@ mod tests {
     use node_kms::{Answer, AwsSettings, Kms};
     use storage_crypto::SealKey;
     use storage_crypto::entropy::OsEntropy;
-    use storage_crypto::ring::Ring;
+    use storage_crypto::root_keyring::Ring;
 
     /// One service, whatever the settings name.
     struct One(Arc<MemoryKms>);
@@ -260,10 +260,10 @@ mod tests {
         let (service, _, _) = service();
         let file = sealed(&service).await;
         let shown = service.shown(&file).await.unwrap();
-        let open = |text: &str| phases::key_from(file.sealed_with(), &[Zeroizing::new(text.to_owned())]);
+        let open = |text: &str| unseal_key::key_from(file.sealed_with(), &[Zeroizing::new(text.to_owned())]);
         assert!(file.open(&open(&shown).unwrap()).is_ok());
         assert!(file.open(&open(&"0".repeat(64)).unwrap()).is_err());
-        let none = phases::key_from(file.sealed_with(), &[]).unwrap_err().to_string();
+        let none = unseal_key::key_from(file.sealed_with(), &[]).unwrap_err().to_string();
         assert!(none.contains("holdfastd seal-key") && open("none").is_err(), "{none}");
     }
 

@@ -1,7 +1,7 @@
 //! From the name of a KMS key and this node's settings to a client of its service.
 
-use crate::ambient::Ambient;
 use crate::config::SealConfig;
+use crate::platform::Ambient;
 use crate::status::Refused;
 use node_adapters::{http_client, stores::StoreContext};
 use node_kms::aws::replica_in;

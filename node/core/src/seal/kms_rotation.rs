@@ -4,8 +4,8 @@
 //! the old file opens new backups for as long as its version of the KMS key is enabled.
 
 use super::Rotation;
-use super::custody::Unsealed;
 use super::rekey::Staged;
+use super::store::Unsealed;
 use crate::status::Refused;
 use node_domain::operation::MAINTENANCE_LEVEL;
 use proto_time::Backoff;

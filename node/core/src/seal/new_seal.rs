@@ -3,11 +3,11 @@
 //! All seals of a file give the same seal key. Every change but an addition generates a new one, so that a seal that was removed
 //! opens no later file.
 
-use super::custody::Unsealed;
 use super::kms::Keeper;
 use super::kms_clients;
-use super::phases::stretched;
 use super::remote_kms::RemoteKms;
+use super::store::Unsealed;
+use super::unseal_key::stretched;
 use crate::status::Refused;
 use futures::future::{Either, try_join_all};
 use node_domain::operation::RECOVERY_LEVEL;

@@ -2,8 +2,8 @@
 //! he has the new one, and every member has answered.
 
 use super::new_seal::{SealSpec, seal_names};
-use super::phases::key_from;
 use super::rotation::Rotation;
+use super::unseal_key::key_from;
 use crate::fault;
 use crate::status::Refused;
 use proto::v1;

@@ -1,6 +1,6 @@
 //! What a call gets that is no answer, whichever protocol it came by.
 
-use super::told;
+use super::message;
 use crate::engine::{Lost, NotLive};
 use node_domain::Rejection;
 use node_domain::ids::BadName;
@@ -9,10 +9,10 @@ use node_domain::ids::BadName;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Refused {
     /// The rules refuse it.
-    #[error("{}", told::sentence(.0))]
+    #[error("{}", message::sentence(.0))]
     Rejected(Box<Rejection>),
     /// The rules refuse it, and every other attempt of this request. With `is_replay`, an earlier attempt was refused first.
-    #[error("{}", told::sentence(.rejection))]
+    #[error("{}", message::sentence(.rejection))]
     Final { rejection: Box<Rejection>, request: uuid::Uuid, is_replay: bool },
     /// Its command has no outcome.
     #[error("{0}")]

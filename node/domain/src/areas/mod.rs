@@ -10,7 +10,6 @@ pub mod archive;
 pub mod audit_streams;
 pub mod break_glass;
 pub mod changes;
-mod contract;
 pub mod credentials;
 pub mod entities;
 pub mod exposures;
@@ -19,8 +18,9 @@ pub mod lockout;
 pub mod offboarding;
 pub mod people;
 pub mod pipelines;
+mod traits;
 #[macro_use]
-mod plumbing;
+mod dispatch;
 pub mod pki;
 pub mod posture;
 pub mod proofs;
@@ -30,7 +30,7 @@ pub mod ssh;
 pub mod stores;
 pub mod transit;
 
-pub use contract::{Area, Described, Recorded};
+pub use traits::{Area, Described, Recorded};
 
 use crate::operation::Operation;
 use crate::record::{At, Digest};

@@ -5,7 +5,7 @@ use crate::command::{Command, Upkeep};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::operation::Operation;
-use crate::quoting::{path_or_placeholder, without_tokens};
+use crate::redaction::{path_or_placeholder, without_tokens};
 
 /// As `describe`, and bounded: a request that does not parse, or asks for too much, may quote anything.
 pub(super) fn describe_briefly(command: &Command) -> (Operation, String, String) {

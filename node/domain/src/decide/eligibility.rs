@@ -4,7 +4,7 @@
 //! their valid tokens, and with the token that they would get by repeating their last login. So people count while they are logged out,
 //! and a group or role counts only through members who have logged in.
 
-use super::two_people::{Person, logins, next_login};
+use super::two_person::{Person, logins, next_login};
 use super::{Context, Desk};
 use crate::identity::LoginSource;
 use crate::ids::{ClockTime, EnvironmentName, PrincipalName, Stamp};

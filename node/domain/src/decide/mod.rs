@@ -3,42 +3,42 @@
 mod access;
 pub mod after_restore;
 pub(crate) mod areas;
+mod auth_mounts;
+mod bootstrap;
 pub(crate) mod concurrent_edits;
 mod conditional;
 mod describe;
 pub(crate) mod disclosure;
 mod eligibility;
 mod environment_deletion;
-mod founding;
 pub(crate) mod guard;
 pub(crate) mod identity;
-mod keeping;
 mod keys;
-mod login_mounts;
 mod members;
 mod new_names;
 mod observe;
 mod origins;
 mod policies;
-mod question;
+mod policy_check;
 mod quota;
 mod recovery;
 mod repair;
+mod retention;
 mod retries;
 mod rotation;
 mod secrets;
 mod transact;
 mod transfer;
-mod two_people;
+mod two_person;
 pub(crate) mod vault_actions;
 mod vault_settings;
 
 pub use areas::posture::start_at_level;
+pub use bootstrap::FOUNDER;
 pub use disclosure::{Clearance, Purpose, Readable};
 pub use eligibility::{Approvers, Headcount};
-pub use founding::FOUNDER;
 pub use guard::Approvals;
-pub use guard::notice::alert;
+pub use guard::alerts::alert;
 pub use rotation::copies::{ValueAt, ValueCopy};
 pub use rotation::custody::{Custody, Origin, Pin, Trigger};
 
@@ -180,8 +180,8 @@ pub(crate) fn decide_as(
     command: Command,
 ) -> Result<(Vec<Event>, Answer), Rejection> {
     let command = match command {
-        Command::Found(founding) => return founding::found(state, context, *founding, 0),
-        Command::FoundAtLevel { founding, level } => return founding::found(state, context, *founding, level),
+        Command::Found(founding) => return bootstrap::found(state, context, *founding, 0),
+        Command::FoundAtLevel { founding, level } => return bootstrap::found(state, context, *founding, level),
         Command::Login(login) => return log_in(state, context, &login),
         Command::Upkeep(upkeep) => return decide_upkeep(state, context, &upkeep),
         command => command,

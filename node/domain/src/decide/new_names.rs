@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::guard::GuardEvent;
 use crate::identity::IdentityEvent;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
-use crate::quoting::holds_token;
+use crate::redaction::holds_token;
 use crate::rejection::Rejection;
 use crate::rotation::{RotationEvent, Schedule};
 use crate::state::{Environment, State};

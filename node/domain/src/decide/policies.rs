@@ -5,7 +5,7 @@
 //! and a role is given on by a token that names it, whatever the role gives. It takes two.
 //! The exceptions, for approved requests and for callers who already have every capability, are in `areas/administration`.
 
-use super::two_people::{logins, next_login};
+use super::two_person::{logins, next_login};
 use super::{Answer, Decided, Desk};
 use crate::areas::administration::Grantee;
 use crate::event::Event;
@@ -15,7 +15,7 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::policy::acl::{DEFAULT_POLICY, Scope};
 use crate::policy::{Capability, Question, ROOT, Rule, Whom};
-use crate::quoting::{path_or_placeholder, without_tokens};
+use crate::redaction::{path_or_placeholder, without_tokens};
 use crate::rejection::Rejection;
 use crate::state::acl::Delegation;
 use crate::token::Token;

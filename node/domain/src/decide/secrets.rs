@@ -2,7 +2,7 @@
 
 use super::areas::protection::ReadBudget;
 use super::guard::Incoming;
-use super::guard::looking::Look;
+use super::guard::inspection::Look;
 use super::{Answer, Decided, Desk, Readable};
 use crate::command::{Expectation, Selection};
 use crate::event::{Cause, Event};

@@ -10,12 +10,12 @@ mod grants;
 mod invitation;
 mod login;
 mod login_source;
-mod note;
 mod pipeline_login;
+mod provider_login;
 mod rows;
 mod state;
-mod statement;
 mod table;
+mod token_attributes;
 
 pub(crate) use bindings::is_same_for_all;
 pub use bindings::{ANY_ISSUER, AWS_IAM_KEYS, GROUPS, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, PERSON, say_nothing};
@@ -33,11 +33,11 @@ pub(crate) use invitation::INVITATION_OF;
 pub use invitation::{Acceptance, Enrolment, INVITATION_SALT, Invite, Invitee};
 pub use login::{DirectoryLogin, JwtLogin, LoginCommand, MachineLogin, PasswordLogin, SecondFactor};
 pub use login_source::LoginSource;
-pub use note::{NotedWish, TokenNote};
 pub use pipeline_login::{BeginRun, IdentityToken, Job, PIPELINES_FOLDER, pipeline_path};
+pub use provider_login::{Attributes, ProviderLogin, ProviderReport, Statement};
 pub use rows::{
     CertRole, Failures, GroupsClaim, Issuer, IssuerKeys, Machine, PasswordHash, SecretId, SecretIdTerms, Totp, User, Wrapped,
     WrappedOf, certificate_principal, jwt_principal, machine_principal, token_principal, user_principal,
 };
 pub use state::{IdentityPiece, IdentityState};
-pub use statement::{Attributes, ProviderLogin, ProviderReport, Statement};
+pub use token_attributes::{NotedWish, TokenNote};

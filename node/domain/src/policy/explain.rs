@@ -2,8 +2,8 @@
 
 use super::capability::Capability;
 use super::condition::Unmet;
-use super::judge::{Asking, Ground, Verdict};
 use super::rule::Policy;
+use super::verdict::{Asking, Ground, Verdict};
 use crate::ids::{EnvironmentName, RoleName};
 use crate::limits;
 use std::sync::Arc;

@@ -3,9 +3,9 @@
 use super::acl::index::RuleSet;
 use super::capability::{Capabilities, Capability};
 use super::condition::{Circumstances, Conditions};
-use super::judge::{Ground, Verdict};
 use super::rule::{Policy, Rule};
 use super::tree::{Found, Number, Tree};
+use super::verdict::{Ground, Verdict};
 use super::view::PolicyView;
 use crate::ids::EnvironmentName;
 use crate::limits;

@@ -24,32 +24,32 @@
 //!
 //! `ops/docs/use/policies.md` says the same to whoever writes policies; `tests/it/oracle` says it a third time, too simply to be wrong.
 
+mod access_request;
 pub mod acl;
+mod cache;
 mod capability;
 mod condition;
 mod explain;
 mod grants;
-mod judge;
-mod meeting;
-mod memo;
+mod overlap;
 mod pattern;
-mod question;
 mod role;
 mod rule;
 mod tree;
 pub mod vault_settings;
+mod verdict;
 mod view;
 
+pub use access_request::{Question, Whom};
+pub(crate) use cache::Memo;
 pub use capability::{Capabilities, Capability};
 pub use condition::{Circumstances, Conditions, Hours, Unmet};
 pub use explain::{Considered, Explanation};
 pub use grants::Grants;
-pub use judge::{Asking, Ground, Verdict};
-pub(crate) use memo::Memo;
 pub use pattern::PathPattern;
-pub use question::{Question, Whom};
 pub use role::Role;
 pub use rule::{Policy, Rule};
+pub use verdict::{Asking, Ground, Verdict};
 pub use view::{PolicyView, Summary};
 
 /// The policy that allows everything. It exists from the start and cannot be changed.

@@ -1,8 +1,8 @@
 //! Requests of the past, judged again under a policy that is only proposed.
 
-mod right;
+mod permission;
 
-pub use right::{Asked, Right};
+pub use permission::{Asked, Right};
 
 use crate::event::Event;
 use crate::ids::{Accessor, PolicyName, PrincipalName, Stamp};

@@ -3,7 +3,7 @@
 //! Two leaders may believe for a moment that they lead, and an outside system may do late what it was asked. So there is one rule: until
 //! all that was sent before has arrived or is lost, nothing is set outside but the new value, which is the same for whoever sets it.
 
-use super::issuing::{self, KeyAction, KeyFacts, KeysSeen};
+use super::issued_keys::{self, KeyAction, KeyFacts, KeysSeen};
 use super::run::{Account, Phase, Run, RunStep};
 use crate::ids::Stamp;
 
@@ -84,7 +84,7 @@ pub fn next(run: &Run, facts: &Facts, seen: &Seen, now: Stamp) -> Action {
         return Action::Rest;
     }
     if let Some(keys) = &facts.keys {
-        return issuing::next(run, (facts, keys), seen, now);
+        return issued_keys::next(run, (facts, keys), seen, now);
     }
     let is_overtaken = facts.newest != if run.is_finished() { run.version } else { run.beginning.from };
     let Some(account) = &run.beginning.account else {

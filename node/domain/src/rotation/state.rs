@@ -2,8 +2,8 @@
 
 use super::connection::Connection;
 use super::emergency::Emergency;
+use super::environment::{Home, Wish};
 use super::event::RotationEvent;
-use super::home::{Home, Wish};
 use super::ledger::KeyLedger;
 use super::run::{Asked, Beginning, Phase, Run, RunStep};
 use super::schedule::{Schedule, Target, When};

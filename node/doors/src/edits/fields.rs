@@ -1,6 +1,6 @@
 //! An object as a flat list of fields, such as `grants.networks`, each with its values as text.
 
-use crate::contract;
+use crate::descriptors;
 use node_services::api::objects::StoredObject;
 use prost_reflect::{DynamicMessage, FieldDescriptor, ReflectMessage, Value};
 use proto::v1;
@@ -32,7 +32,7 @@ pub(super) struct Field {
 }
 
 pub(super) fn decode(stored: StoredObject) -> Option<DynamicMessage> {
-    DynamicMessage::decode(contract::message(stored.message_name)?, stored.bytes.as_slice()).ok()
+    DynamicMessage::decode(descriptors::message(stored.message_name)?, stored.bytes.as_slice()).ok()
 }
 
 pub(super) fn is_setting(field: &FieldDescriptor) -> bool {

@@ -2,7 +2,7 @@
 
 use super::fields;
 use super::schema::Schema;
-use crate::http::rest::reading;
+use crate::http::rest::from_json;
 use node_domain::Rejection;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage, Value};
 use proto::v1;
@@ -158,7 +158,7 @@ fn parse(field: &FieldDescriptor, text: &str) -> Result<Value, UpdateError> {
         Kind::Uint64 => text.parse().map(Value::U64).map_err(|_| UpdateError::Value("a whole number")),
         Kind::Message(descriptor) => {
             let mut message = DynamicMessage::new(descriptor);
-            reading::document(text, &mut message).map_err(UpdateError::Json)?;
+            from_json::document(text, &mut message).map_err(UpdateError::Json)?;
             Ok(Value::Message(message))
         }
         _ => Err(UpdateError::Value("a field of another type")),

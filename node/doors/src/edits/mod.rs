@@ -10,9 +10,9 @@ mod merge;
 mod report;
 mod schema;
 
-use crate::contract;
+use crate::descriptors;
 use crate::http::rest::call::{Answered, Call};
-use crate::inside::{Asker, Inside};
+use crate::in_process::{Asker, Inside};
 use node_core::engine::View;
 use node_domain::Rejection;
 use node_services::api::objects::{ObjectCatalog, ObjectKey};
@@ -139,7 +139,7 @@ fn adds_grant(update: &v1::FieldUpdate) -> bool {
 }
 
 fn call_of(method: &str) -> Result<Call, Status> {
-    contract::method(method).map(Call::new).ok_or_else(|| Status::internal(format!("the contract has no method {method}")))
+    descriptors::method(method).map(Call::new).ok_or_else(|| Status::internal(format!("the contract has no method {method}")))
 }
 
 /// A kind, with the methods that read and write it.

@@ -6,7 +6,7 @@ pub(crate) mod rest;
 #[doc(hidden)]
 pub use rest::fuzzing as rest_fuzzing;
 
-use super::inside::{Asker, Inside, client};
+use super::in_process::{Asker, Inside, client};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use body::Refused;
 use node_core::status::problem;
-use node_services::health::port::{self, Board};
+use node_services::health::endpoints::{self, Board};
 use node_services::request::ServiceContext;
 use proto::v1;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub fn running(inside: Inside, board: Board, door: Arc<ServiceContext>, others: 
     let (shown, judge) = (board.clone(), door.clone());
     let metrics = get(move |asker: Asker| metrics(asker, judge, shown));
     let metrics = Router::new().route("/metrics", metrics).with_state(inside.clone());
-    let routes = port::routes(board).merge(rest::running(inside)).merge(metrics).merge(others).fallback(unknown);
+    let routes = endpoints::routes(board).merge(rest::running(inside)).merge(metrics).merge(others).fallback(unknown);
     Plain::new(routes, Some(door))
 }
 
@@ -51,9 +51,9 @@ pub fn running(inside: Inside, board: Board, door: Arc<ServiceContext>, others: 
 pub fn sealed(inside: Inside, board: Board, others: Router) -> Plain {
     if let Some(reason) = board.fenced().map(str::to_owned) {
         let refuse = move || std::future::ready(problem(&Status::unavailable(reason.clone())));
-        return Plain::new(port::routes(board).fallback(refuse), None);
+        return Plain::new(endpoints::routes(board).fallback(refuse), None);
     }
-    let routes = port::routes(board).merge(rest::sealed(inside)).merge(others).fallback(async || {
+    let routes = endpoints::routes(board).merge(rest::sealed(inside)).merge(others).fallback(async || {
         problem(&Status::unavailable(
             "this node is sealed: run holdfast operator unseal (holdfast operator status shows details)",
         ))
@@ -112,7 +112,7 @@ async fn metrics(asker: Asker, door: Arc<ServiceContext>, board: Board) -> Resul
         }
         looked => drop(looked?),
     }
-    Ok(port::numbers(State(board)).await)
+    Ok(endpoints::numbers(State(board)).await)
 }
 
 fn count(status: StatusCode) {

@@ -22,7 +22,7 @@ const UNRECORDED: [&str; 3] = ["/holdfast.v1.Seal/Init", "/holdfast.v1.Seal/Adop
 
 /// The limits of each method that takes one message, by its path.
 static SCHEMAS: LazyLock<HashMap<String, Schema>> = LazyLock::new(|| {
-    let services = crate::contract::services();
+    let services = crate::descriptors::services();
     let methods = services.flat_map(|service| service.methods().collect::<Vec<_>>());
     let single = methods.filter(|method| !method.is_client_streaming());
     single

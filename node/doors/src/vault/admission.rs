@@ -1,8 +1,8 @@
 //! Checks a large body against the limits of its route, and the caller's permission, before the body is parsed into a tree.
 
-use super::answer::Refusal;
 use super::call::{Call, Verb};
 use super::mounts::{Mount, TRANSIT};
+use super::reply::Refusal;
 use super::{Vault, legacy_policies};
 use crate::http::body;
 use crate::limits::{self, BATCH, SETTINGS, VALUE};

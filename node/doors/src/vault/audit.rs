@@ -4,10 +4,10 @@
 //! show only the successful steps before such a refusal.
 
 use super::Vault;
-use super::answer::{Denial, Refusal};
 use super::call::{Call, Verb};
 use super::operations::Asked;
-use super::shelf::HOME;
+use super::reply::{Denial, Refusal};
+use super::settings_store::HOME;
 use axum::http::StatusCode;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -15,7 +15,7 @@ use node_core::status::Refused;
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
-use node_domain::quoting::vault_path_or_placeholder;
+use node_domain::redaction::vault_path_or_placeholder;
 use node_domain::{Command, Rejection};
 use node_services::request::Caller;
 use proto::v1;

@@ -2,12 +2,12 @@
 //!
 //! The decision is the domain's ([`node_domain::state::acl`]). The description travels with each command that the request leads to.
 
-use super::answer::Refusal;
 use super::call::{Call, Verb};
 use super::mounts::{DATABASE, Mount, PKI, TRANSIT};
 use super::operations::{Asked, without_credential};
 use super::paths::to_holdfast;
-use super::shelf::SIGNED_FOR;
+use super::reply::Refusal;
+use super::settings_store::SIGNED_FOR;
 use super::{Vault, auth, database, kv, legacy_policies, pki};
 use node_domain::Command;
 use node_domain::areas::AreaCommand;
@@ -16,7 +16,7 @@ use node_domain::ids::{Accessor, EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::Asking;
 use node_domain::policy::acl::{AclCapability, AclRequest, Constraints, ParameterValue, Scope, Spelling, SpellingKind};
 use node_domain::policy::vault_settings::{FOLDER, HOME};
-use node_domain::quoting::vault_path_or_placeholder;
+use node_domain::redaction::vault_path_or_placeholder;
 use node_domain::state::acl::{Delegation, Standing};
 use node_domain::token::Token;
 use node_services::vault_policy::parameter_value;

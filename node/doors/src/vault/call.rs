@@ -1,10 +1,10 @@
 //! A request of a client of Vault, read whole.
 
-use super::answer::Refusal;
 use super::fields::FieldUsage;
+use super::reply::Refusal;
 use super::times;
 use crate::http::body;
-use crate::inside::{Asker, Inside};
+use crate::in_process::{Asker, Inside};
 use axum::body::Bytes;
 use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};

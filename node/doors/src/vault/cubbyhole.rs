@@ -1,9 +1,9 @@
 //! `cubbyhole/`: what the holder of a token keeps under it. It goes with the token.
 
 use super::Vault;
-use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
 use super::paths::{entries, folder_to_holdfast, to_holdfast, to_vault};
+use super::reply::{Answer, Refusal};
 use super::sys;
 use node_domain::ids::SecretPath;
 use node_domain::operation::Operation;

@@ -6,8 +6,8 @@
 mod defaults;
 mod differences;
 
-use super::answer::{Answer, Envelope, Refusal};
 use super::call::{Call, Verb};
+use super::reply::{Answer, Envelope, Refusal};
 use defaults::asks_for_nothing;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;

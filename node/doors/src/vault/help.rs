@@ -1,8 +1,8 @@
 //! What is at a path, for whoever asks `?help=1`: the command `path-help` of Vault's clients.
 
-use super::answer::{Answer, Refusal};
 use super::call::Call;
 use super::mounts::{DATABASE as DATABASE_ENGINE, PKI, SSH, TRANSIT};
+use super::reply::{Answer, Refusal};
 use super::{Vault, auth};
 use axum::http::StatusCode;
 use serde_json::json;

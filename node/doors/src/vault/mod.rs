@@ -8,7 +8,6 @@
 //! - What only Vault's clients know of is kept as secrets of the environment `vault` ([`shelf`]).
 
 mod admission;
-mod answer;
 mod audit;
 mod auth;
 mod authorization;
@@ -28,20 +27,20 @@ mod operations;
 mod paths;
 mod pki;
 mod quotas;
-mod shelf;
+mod reply;
+mod settings_store;
 mod ssh;
 mod sys;
 mod times;
 mod transit;
+mod verbatim_settings;
 mod visibility;
-mod written;
 
 pub use sys::password_policies::password_of_policy;
 #[doc(hidden)]
 pub use {identity::check_identity_template, node_adapters::ldap::is_filter as is_ldap_filter};
 
-use super::inside::{Inside, client};
-use answer::{Answer, Denial, Refusal};
+use super::in_process::{Inside, client};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::routing::any;
@@ -55,11 +54,12 @@ use node_domain::Command;
 use node_domain::ids::{EnvironmentName, PolicyName, Times};
 use node_domain::operation::{CUBBYHOLE_LEVEL, ENTITIES_LEVEL, Operation};
 use node_domain::policy::{Capability, Verdict};
-use node_domain::quoting::PLACEHOLDER;
+use node_domain::redaction::PLACEHOLDER;
 use node_services::api::convert;
 use node_services::api::seal::SealService;
 use node_services::request::{self, ServiceContext, Shown};
 use proto::v1;
+use reply::{Answer, Denial, Refusal};
 use std::sync::Arc;
 use std::time::Duration;
 use sys::shares::Attempts;

@@ -2,10 +2,10 @@
 //! every environment is a mount of its own name, too. Other mounts are folders of the environment `vault`, also those of a namespace.
 
 use super::Vault;
-use super::answer::Refusal;
 use super::call::Call;
 use super::paths::to_holdfast;
-use super::shelf::{Entry, HOME, number};
+use super::reply::Refusal;
+use super::settings_store::{Entry, HOME, number};
 use node_domain::State;
 use node_domain::folder::Folder;
 use node_domain::operation::ACL_LEVEL;

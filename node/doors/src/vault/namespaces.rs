@@ -1,10 +1,10 @@
 //! What a namespace has of its own: mounts, ways to log in with their roles, and policies. All of it is kept in one place for the whole cluster,
 //! under paths and names that begin with that of the namespace. Whoever names the namespace leaves this out.
 
-use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
 use super::mounts::SHELF;
 use super::paths::to_holdfast;
+use super::reply::{Answer, Refusal};
 use super::sys::policies::{is_written, meant};
 use super::{Vault, auth};
 use node_domain::folder::Folder;
@@ -176,7 +176,7 @@ pub(super) fn shown_in(namespace: &str, answer: Answer) -> Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vault::answer::Envelope;
+    use crate::vault::reply::Envelope;
     use serde_json::json;
 
     #[test]

@@ -3,9 +3,9 @@
 use super::Vault;
 use super::call::{Call, Verb};
 use super::mounts::{DATABASE, PKI, SSH};
-use super::shelf::HOME;
+use super::settings_store::HOME;
 use node_domain::operation::Operation::{self, *};
-use node_domain::quoting::vault_path_or_placeholder;
+use node_domain::redaction::vault_path_or_placeholder;
 
 /// The operations for reading, listing, writing and deleting.
 type ByVerb = [Operation; 4];

@@ -1,12 +1,12 @@
 //! Quotas: how many requests one address may send to a part of this API. Every node counts for itself. Where several quotas are
 //! about a request, only the most specific one counts it.
 
-use super::answer::Refusal;
 use super::call::Call;
-use super::shelf::{Entry, HOME, all_of, entry, mark, one_of};
+use super::reply::Refusal;
+use super::settings_store::{Entry, HOME, all_of, entry, mark, one_of};
 use super::{Vault, auth};
 use node_core::network::{Network, network};
-use node_core::strangers::shares::{Buckets, Measure};
+use node_core::unauthenticated::rate_limit::{Buckets, Measure};
 use node_domain::prefix_map::PrefixMap;
 use node_domain::state::Environment;
 use parking_lot::{Mutex, RwLock};

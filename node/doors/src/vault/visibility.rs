@@ -3,7 +3,7 @@
 use super::Vault;
 use super::call::Call;
 use super::mounts::Mount;
-use super::shelf::HOME;
+use super::settings_store::HOME;
 
 impl Vault {
     pub(super) fn shows_mount(&self, call: &Call, mount: &Mount) -> bool {

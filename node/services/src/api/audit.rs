@@ -7,11 +7,11 @@ mod detail;
 mod feed;
 mod filter;
 mod moves;
-mod older;
+mod reader;
 mod search;
 
 pub use feed::{Feed, FeedRecord};
-pub use older::unreached;
+pub use reader::unreached;
 
 use crate::api::people;
 use crate::api::watch::{READ_RECORDS, unread};
@@ -25,10 +25,10 @@ use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::token::Token;
 use node_domain::{Command, Rejection};
-use older::Reading;
 use proto::v1;
 use proto_record::leaf::Leaf;
 use proto_record::source::Source;
+use reader::Reading;
 use std::sync::Arc;
 use storage::journal::{JournalError, StoredRecord};
 use tokio::sync::mpsc;

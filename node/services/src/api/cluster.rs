@@ -5,7 +5,7 @@ use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::backups::SettingsBackup;
 use node_core::failover::Promoter;
 use node_core::leadership;
-use node_core::members::silence::Silence;
+use node_core::members::liveness::Silence;
 use node_core::members::{self, placement, standby};
 use node_core::network::check_address;
 use node_core::repair::{UnderWay, records, service::span_of};

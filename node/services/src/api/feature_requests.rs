@@ -14,7 +14,7 @@ use node_domain::areas::protection::{measure_path, rule_path};
 use node_domain::areas::ssh::Part;
 use node_domain::areas::stores::{ROUTES_FOLDER, STORES_FOLDER};
 use node_domain::operation::Operation;
-use node_domain::quoting::environment_or_placeholder;
+use node_domain::redaction::environment_or_placeholder;
 use proto::v1;
 
 convert::asked! {

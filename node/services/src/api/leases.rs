@@ -1,8 +1,8 @@
 //! The services of credentials for a while.
 
 mod allowed_roles;
-mod making;
-pub(crate) mod shown;
+mod create;
+pub(crate) mod to_proto;
 
 use crate::api::audit::coverage::Reach;
 use crate::api::convert;
@@ -15,7 +15,7 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::leases::{CredsRole, LeasesCommand, Which, path_under};
 use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
-use node_domain::quoting::prefix_or_placeholder;
+use node_domain::redaction::prefix_or_placeholder;
 use node_domain::{Answer, Command, Rejection};
 use proto::v1;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ impl CredentialsService {
         let (environment, role) = parsed?;
         let found = done.view.state.areas().leases.role(&environment, &role.name);
         let found = found.ok_or_else(|| Rejection::not_found("role for credentials", &role.name))?;
-        Ok(shown::role(&environment, found))
+        Ok(to_proto::role(&environment, found))
     }
 
     async fn list_roles(&self, call: Call<v1::ListCredentialRolesRequest>) -> Reply<v1::ListCredentialRolesResponse> {
@@ -73,7 +73,7 @@ impl CredentialsService {
         let sight = state.sight(&asking, &environment);
         let known = state.areas().leases.roles(&environment);
         let roles = known.filter(|role| sight.shows(&path_under(role.name.as_str())));
-        let roles = roles.map(|role| shown::role(&environment, role)).collect();
+        let roles = roles.map(|role| to_proto::role(&environment, role)).collect();
         Ok(v1::ListCredentialRolesResponse { roles, index: done.index })
     }
 
@@ -92,7 +92,7 @@ impl CredentialsService {
 
     async fn create(&self, call: Call<v1::CreateCredentialsRequest>) -> Reply<v1::CreateCredentialsResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::CredsCreate);
-        making::make(&self.0, caller, &message).await
+        create::make(&self.0, caller, &message).await
     }
 }
 
@@ -128,7 +128,7 @@ impl LeasesService {
         let visible = |lease: &node_domain::areas::leases::Lease| {
             lease.principal == token.principal || sight.shows(&path_under(lease.name.role()))
         };
-        let mut fitting = meant.filter(|lease| visible(lease)).map(|lease| shown::lease(lease)).peekable();
+        let mut fitting = meant.filter(|lease| visible(lease)).map(|lease| to_proto::lease(lease)).peekable();
         let leases: Vec<v1::Lease> = fitting.by_ref().take(page_size(message.limit)).collect();
         let is_last = fitting.peek().is_none();
         let next_cursor =
@@ -149,7 +149,7 @@ impl LeasesService {
         let (environment, name) = parsed?;
         let found = done.view.state.areas().leases.lease(&environment, &name);
         let found = found.ok_or_else(|| Rejection::not_found("lease", &name))?;
-        let mut lease = v1::Lease { index: done.index, ..shown::lease(found) };
+        let mut lease = v1::Lease { index: done.index, ..to_proto::lease(found) };
         let lifetime = (done.view.state.stamp().as_ms(), lease.expires_at_ms);
         lease.warnings.extend(super::warnings::shorter_lifetime(message.increment_ms, lifetime, "the maximum TTL of its role"));
         Ok(lease)

@@ -1,7 +1,6 @@
 //! The built-in services. Each handler parses its call, submits it through the [`ServiceContext`], and answers from the view that holds
 //! the outcome. New features are in `node-areas`.
 
-pub mod access;
 pub mod admin_requests;
 pub(crate) mod alerts;
 pub mod audit;
@@ -24,28 +23,29 @@ pub mod people;
 pub mod pki;
 pub(crate) mod policies;
 pub mod policy_rules;
+pub(crate) mod policy_simulation;
 mod policy_upgrade;
 pub(crate) mod promotions;
-pub(crate) mod reading;
-pub(crate) mod restoring;
+pub(crate) mod read;
+pub(crate) mod restore;
 pub mod rotation;
 pub mod seal;
 pub mod secrets;
-pub(crate) mod simulation;
 pub(crate) mod snapshots;
+pub mod tokens;
 mod transfers;
 pub mod transit;
 pub mod value_rules;
 pub mod warnings;
 pub(crate) mod watch;
-pub mod writing;
+pub mod write;
 
 use crate::health::Health;
 use crate::request::grpc::Routes;
 use crate::request::{ServiceContext, gated, sized};
 use node_core::backups::Saving;
 use node_core::failover::Promoter;
-use node_core::members::silence::Silence;
+use node_core::members::liveness::Silence;
 use node_core::seal::Rotation;
 use proto::v1;
 use raft::Replica;
@@ -93,7 +93,7 @@ fn of_areas(door: &Arc<ServiceContext>) -> Routes {
     services! { door;
         secrets_server::SecretsServer: secrets::SecretsService,
         environments_server::EnvironmentsServer: environments::EnvironmentsService,
-        tokens_server::TokensServer: access::TokensService,
+        tokens_server::TokensServer: tokens::TokensService,
         policies_server::PoliciesServer: policies::PoliciesService,
         roles_server::RolesServer: policies::RolesService,
         login_server::LoginServer: identity::LoginService,

@@ -123,7 +123,7 @@ pub fn schedule(state: &State, key: &ObjectKey) -> Option<v1::Schedule> {
 
 pub fn credential_role(state: &State, key: &ObjectKey) -> Option<v1::CredentialRole> {
     let (environment, name) = (key.environment()?, CredsRoleName::parse(key.get("name")).ok()?);
-    Some(leases::shown::role(&environment, state.areas().leases.role(&environment, &name)?))
+    Some(leases::to_proto::role(&environment, state.areas().leases.role(&environment, &name)?))
 }
 
 pub fn pki_role(state: &State, key: &ObjectKey) -> Option<v1::PkiRole> {
@@ -145,6 +145,6 @@ pub fn pki_authority(state: &State, key: &ObjectKey) -> Option<v1::ConfigurePkiR
 
 pub fn transit_key(state: &State, key: &ObjectKey) -> Option<v1::TransitKey> {
     let (environment, name) = (key.environment()?, convert::path(key.get("name")).ok()?);
-    let shown = transit::show::key(&environment, &name, state.areas().transit.key(&environment, &name)?, 0);
+    let shown = transit::to_proto::key(&environment, &name, state.areas().transit.key(&environment, &name)?, 0);
     Some(v1::TransitKey { versions: Vec::new(), ..shown })
 }

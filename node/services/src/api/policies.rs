@@ -1,7 +1,7 @@
 //! The services of policies and roles.
 
 use crate::api::audit::coverage::Reach;
-use crate::api::{convert, people, policy_rules, simulation, warnings};
+use crate::api::{convert, people, policy_rules, policy_simulation, warnings};
 use crate::request::{Call, Reply, ServiceContext, served};
 use crate::vault_policy;
 use node_core::status::Refused;
@@ -155,7 +155,7 @@ impl PoliciesService {
         let (name, rules) = parsed?;
         let replay = Replay::new(&done.view.state, name, rules);
         // What was asked until now, without this very question.
-        simulation::run(&self.0, replay, done.index.saturating_sub(1), message.last).await
+        policy_simulation::run(&self.0, replay, done.index.saturating_sub(1), message.last).await
     }
 }
 

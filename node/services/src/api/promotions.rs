@@ -1,10 +1,10 @@
 //! The service of promotions: values are compared and carried over inside this node; what leaves it are names and sizes.
 
 pub(super) mod compare;
-mod show;
+mod to_proto;
 
 use crate::api::convert;
-use crate::api::writing::Holding;
+use crate::api::write::Holding;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use compare::difference;
 use node_core::engine::View;
@@ -71,7 +71,7 @@ impl PromotionsService {
         let plans = state.guard().promotions.plans();
         let seen = plans.filter(|plan| state.may_see_promotion(&asking, plan));
         let wanted = seen.filter(|plan| !message.open_only || plan.is_open(state.stamp()));
-        let promotions = wanted.map(|plan| show::promotion((state, Some(&asking)), plan, done.index)).collect();
+        let promotions = wanted.map(|plan| to_proto::promotion((state, Some(&asking)), plan, done.index)).collect();
         Ok(v1::ListPromotionsResponse { promotions, index: done.index })
     }
 
@@ -134,7 +134,7 @@ fn show(caller: &Caller, done: &Done, id: u64) -> Reply<v1::Promotion> {
     let plan = state.guard().promotions.plan(id).ok_or_else(|| Rejection::not_found("promotion", id))?;
     // It is done, whatever has become of the token since.
     let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
-    Ok(show::promotion((state, asking.as_ref()), plan, done.index))
+    Ok(to_proto::promotion((state, asking.as_ref()), plan, done.index))
 }
 
 impl ServiceContext {

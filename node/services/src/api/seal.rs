@@ -2,13 +2,13 @@
 
 use crate::member_list::MemberList;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
-use node_core::engine::sealing::new_token;
+use node_core::engine::barrier::new_token;
 use node_core::network::Network;
-use node_core::seal::alone::SealedAlone;
-use node_core::seal::phases::Given;
+use node_core::seal::unseal_key::Given;
+use node_core::seal::without_quorum::SealedAlone;
 use node_core::seal::{SealDesk, SealSpec};
 use node_core::status::{Code, Refused};
-use node_core::strangers::threads;
+use node_core::unauthenticated::threads;
 use node_domain::command::Upkeep;
 use node_domain::identity::LoginCommand;
 use node_domain::ids::Accessor;

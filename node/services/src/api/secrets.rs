@@ -2,7 +2,7 @@
 
 use crate::api::cursor;
 use crate::api::rotation::{copies, warnings};
-use crate::api::{convert, listing, reading, watch};
+use crate::api::{convert, listing, read, watch};
 use crate::request::grpc::Messages;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use futures::{Stream, StreamExt};
@@ -391,12 +391,12 @@ async fn answer_group(
         let many = door.read_batch(&door.measured(caller.again(), &message), &message, |_| false).await;
         let results = match many {
             Ok(many) => many.results,
-            Err(refused) if ids.len() == 1 => vec![reading::result(Err(refused))],
+            Err(refused) if ids.len() == 1 => vec![read::result(Err(refused))],
             // One of them is malformed, or they are too much together: each is asked by itself, so that it spoils only its own answer.
             Err(refused) if matches!(refused.code(), Code::InvalidArgument | Code::ResourceExhausted) => {
                 one_by_one(&door, &caller, &message).await
             }
-            Err(refused) => ids.iter().map(|_| reading::result(Err(refused.clone()))).collect(),
+            Err(refused) => ids.iter().map(|_| read::result(Err(refused.clone()))).collect(),
         };
         answers.extend(ids.into_iter().zip(results).map(|(id, result)| Ok(v1::GetStreamResponse { id, result: Some(result) })));
     }
@@ -412,7 +412,7 @@ async fn one_by_one(door: &ServiceContext, caller: &Caller, message: &v1::GetMan
     futures::stream::iter(gets)
         .then(|get| async move {
             let caller = door.measured(caller.again(), &get);
-            reading::result(door.get(&caller, &get).await)
+            read::result(door.get(&caller, &get).await)
         })
         .collect()
         .await

@@ -1,7 +1,7 @@
 //! The service of snapshots: made and sent to whoever asks, or put where the node's settings say.
 
 use crate::api::convert::asked_of_system;
-use crate::api::restoring;
+use crate::api::restore;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use bytes::Bytes;
 use node_core::backups::{After, BackupError, Made, Saving, TO_CALLER, saved};
@@ -73,13 +73,13 @@ impl SnapshotsService {
 
     async fn restore(&self, call: Call<v1::RestoreInPlaceRequest>) -> Reply<ReceiverStream<Reply<v1::RestoreInPlaceEvent>>> {
         let (caller, message) = self.door.receive_change(call, Operation::SnapshotRestore);
-        let wish = restoring::permitted(&self.door, &caller, &message).await?;
-        let (sender, receiver) = mpsc::channel(restoring::QUEUE_MAX);
+        let wish = restore::permitted(&self.door, &caller, &message).await?;
+        let (sender, receiver) = mpsc::channel(restore::QUEUE_MAX);
         let (saving, door) = (self.saving.clone(), self.door.clone());
         tokio::spawn(async move {
             // A restore that is cut off between two transactions goes on when it is asked for again.
             let restored = tokio::select! {
-                restored = restoring::restore(&door, &saving, &caller, (&message, &wish), &sender) => restored,
+                restored = restore::restore(&door, &saving, &caller, (&message, &wish), &sender) => restored,
                 () = door.gate.clone().closed() => Err(door.gate.elsewhere()),
             };
             if let Err(refused) = restored {

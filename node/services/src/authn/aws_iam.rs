@@ -10,7 +10,7 @@ pub use request::SignedRequest;
 
 use super::key_sets::{KeySets, check_address};
 use super::providers::NoAnswer;
-use super::turns::{Busy, Waiter};
+use super::queue::{Busy, Waiter};
 use proto_cloud::aws::partition::{Partition, service_address};
 use serde_json::{Map, Value};
 

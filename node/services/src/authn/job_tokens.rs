@@ -2,7 +2,7 @@
 
 use super::jwt_rules::JwtRules;
 use super::key_sets::NotNow;
-use super::turns::Waiter;
+use super::queue::Waiter;
 use super::{Authn, claims, jwt, key_sets};
 use node_domain::areas::pipelines::{IdentityToken, Job, Pipeline};
 use node_domain::identity::{Grants, Issuer, IssuerKeys};

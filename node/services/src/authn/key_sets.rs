@@ -1,7 +1,7 @@
 //! Key sets of issuers: parsed from the state, or fetched, kept for a while, and fetched again when a key is not in them.
 
 use super::providers::{NoAnswer, Providers, TIMEOUT};
-use super::turns::{Busy, Waiter};
+use super::queue::{Busy, Waiter};
 use crate::outgoing::Outgoing;
 use jsonwebtoken::jwk::JwkSet;
 use parking_lot::Mutex;

@@ -9,8 +9,8 @@
 use super::jwt::{self, Verified, Wrong, wrong};
 use super::key_sets::{self, KeySets};
 use super::providers::{NoAnswer, TIMEOUT};
+use super::queue::{Busy, Waiter};
 use super::token_reviews::{self, Unanswered, check_authenticated, review};
-use super::turns::{Busy, Waiter};
 use jsonwebtoken::jwk::JwkSet;
 use node_domain::identity::{ANY_ISSUER, FailedBy, Issuer, IssuerKeys};
 use node_domain::ids::ClockTime;

@@ -1,36 +1,36 @@
 //! What proves who is calling, checked at the door: passwords, codes, certificates, signed tokens. What follows from it the domain decides.
 
 pub mod aws_iam;
-pub mod browsers;
 pub mod certificate;
 pub mod certificate_rules;
 pub mod claims;
-pub(crate) mod codes;
-pub mod directories;
 pub mod job_tokens;
 pub mod jwt;
 pub mod jwt_rules;
 pub mod key_sets;
 pub mod kubernetes;
+pub mod ldap;
+pub mod oidc;
 pub mod own_credentials;
 pub(crate) mod passwords;
 pub(crate) mod providers;
+pub mod queue;
+mod rate_limit;
 pub(crate) mod token_reviews;
-mod tries;
+pub(crate) mod totp;
 pub mod trust;
-pub mod turns;
 pub mod user_claim;
 
 use crate::outgoing::Outgoing;
-use browsers::Browsers;
-use directories::Directories;
 use jsonwebtoken::jwk::JwkSet;
 use key_sets::KeySets;
+use ldap::Directories;
 use node_core::certificates::ClientTls;
 use node_core::clock::Clock;
 use node_core::config::LoginConfig;
 use node_domain::State;
 use node_domain::ids::Stamp;
+use oidc::Browsers;
 use passwords::Passwords;
 use rustls::pki_types::CertificateDer;
 use std::sync::{Arc, OnceLock};

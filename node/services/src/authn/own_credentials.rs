@@ -2,7 +2,7 @@
 //!
 //! The alert is the only record, so that every node knows of a rejection that one has seen.
 
-use node_core::concern::Concern;
+use node_core::alert::Concern;
 use node_core::engine::Engine;
 use node_domain::guard::{Alert, AlertKind, Severity};
 use node_domain::ids::EnvironmentName;

@@ -1,9 +1,9 @@
 //! Checking passwords: so costly that it must be bounded and give way to callers, or whoever asks often enough has the memory and the
 //! processors of the node.
 
-use super::turns::{Busy, Turns, Waiter};
+use super::queue::{Busy, Turns, Waiter};
 use node_core::config::LoginConfig;
-use node_core::strangers::threads;
+use node_core::unauthenticated::threads;
 use node_domain::Rejection;
 use node_domain::identity::{INVITATION_SALT, PasswordHash};
 use node_domain::ids::TokenHash;
@@ -119,7 +119,7 @@ fn check(name: &str, text: &str) -> Result<(), Rejection> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::authn::turns::waiter_at;
+    use crate::authn::queue::waiter_at;
     use futures::future::join_all;
     use std::time::Duration;
     use storage_crypto::SeededEntropy;

@@ -2,7 +2,7 @@
 //!
 //! A connection pool belongs to one origin and one set of CAs, so a changed address or CA applies to the next request.
 
-use super::turns::{OVERLOAD_PAUSE, Turns};
+use super::queue::{OVERLOAD_PAUSE, Turns};
 use crate::outgoing::{Outgoing, chain};
 use futures::future::select;
 use parking_lot::Mutex;

@@ -9,7 +9,7 @@ mod routes;
 
 pub(super) use inbound::{Forwarder, client_address};
 
-use super::calls::Protocol;
+use super::admission::Protocol;
 use crate::member_list::MemberList;
 use crate::request::{ServiceContext, Shown};
 use futures::future::{BoxFuture, Either};
@@ -18,8 +18,8 @@ use node_core::gate::Gate;
 use node_core::members::RingProof;
 use node_core::network::network;
 use node_core::status::Refused;
-use node_core::strangers::HANDSHAKES;
-use node_core::strangers::shares::Shares;
+use node_core::unauthenticated::HANDSHAKES;
+use node_core::unauthenticated::rate_limit::Shares;
 use outbound::Link;
 use parking_lot::Mutex;
 use routes::Route;

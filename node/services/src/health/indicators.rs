@@ -1,7 +1,7 @@
 //! The indicators: each a judgement of what was seen.
 
 use super::{
-    Grade, Indicator, archive::Archiving, recovery::Recovery, rotation::Rotations, surroundings::Around, wholeness::Wholeness,
+    Grade, Indicator, archive::Archiving, disk_monitor::Around, integrity::Wholeness, recovery::Recovery, rotation::Rotations,
 };
 use node_core::certificates::{Lifetimes, REVOCATIONS, outdated};
 use node_core::clock::agreed::wrong_in_words;
@@ -71,7 +71,7 @@ impl Seen {
             (false, ..) if is_read_node(self.status.id) => {
                 fail("quorum", "this read node has not joined its cluster yet; see its log")
             }
-            (false, ..) => fail("quorum", node_core::engine::conduit::NOT_JOINED),
+            (false, ..) => fail("quorum", node_core::engine::forwarder::NOT_JOINED),
             (_, None, _) => self.no_quorum("no leader is known"),
             (_, Some(leader), None) => {
                 let words = match self.silence {
@@ -266,7 +266,7 @@ impl Indicator {
 
 #[cfg(test)]
 mod tests {
-    use super::super::room::Room;
+    use super::super::disk_space::Room;
     use super::*;
     use node_core::certificates::{Left, Renewal};
     use tokio::time::Instant;

@@ -6,22 +6,24 @@
 
 mod archive;
 mod backup_volume;
-pub mod exposure;
+mod disk_monitor;
+pub mod disk_space;
+pub mod endpoints;
+pub mod file_permissions;
+mod gauges;
 pub mod indicators;
-mod numbers;
-pub mod port;
+mod integrity;
 mod recovery;
-pub mod room;
 mod rotation;
 mod settings;
 mod standby;
-mod surroundings;
-mod wholeness;
 
 use crate::rotation::Pulse;
 use archive::Archiving;
 use backup_volume::BackupVolume;
+use disk_monitor::Surroundings;
 use indicators::Seen;
+use integrity::Wholeness;
 use node_core::archive::Archive;
 use node_core::backups::SettingsBackup;
 use node_core::certificates::Certificates;
@@ -43,9 +45,7 @@ use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::wal::Wal;
-use surroundings::Surroundings;
 use tokio::time::Instant;
-use wholeness::Wholeness;
 
 /// A report is given again for so long.
 const FRESH: Duration = Duration::from_millis(250);

@@ -3,24 +3,24 @@
 //! Times come with what is to be signed. No function here reads a clock.
 
 mod chain;
+mod crl;
 mod cross_signing;
+mod issue;
 mod issuer_urls;
 mod keys;
-mod lists;
-mod making;
-mod reading;
+mod parse;
 mod signature;
 
 pub use chain::chain;
+pub use crl::Lists;
+pub use issue::sign;
+pub(crate) use issue::{check_issuer, crl, renewed_root, request, root, serial, sign_request};
 pub(crate) use issuer_urls::terms_for_issuer;
 pub use issuer_urls::{URL_LISTS, issuer_urls, issuer_urls_setting, with_cluster_paths};
 pub(crate) use keys::Key;
 pub use keys::certificate_pem;
-pub use lists::Lists;
-pub use making::sign;
-pub(crate) use making::{check_issuer, crl, renewed_root, request, root, serial, sign_request};
-pub(crate) use reading::{Requested, bundle, issuer, repeated, requested, self_issued};
-pub use reading::{certificate, has_key_usage, is_key_of, is_root, serial_of, validity_ms};
+pub(crate) use parse::{Requested, bundle, issuer, repeated, requested, self_issued};
+pub use parse::{certificate, has_key_usage, is_key_of, is_root, serial_of, validity_ms};
 pub(crate) use signature::is_signed_by;
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Who asks, and until when.
 
-use crate::authn::turns::Waiter;
+use crate::authn::queue::Waiter;
 use crate::request::grpc::Messages;
-use crate::request::throttle::Throttled;
+use crate::request::rate_limit::Throttled;
 use crate::request::warnings::Warnings;
 use crate::traces::Traced;
 use node_core::clock::Clock;
@@ -184,7 +184,7 @@ pub trait Asked {
             | O::GroupPut
             | O::GroupDelete
             | O::GroupRead => node_domain::limits::cut(subject, node_domain::limits::PATH_BYTES_MAX),
-            _ => node_domain::quoting::path_or_placeholder(&subject).to_owned(),
+            _ => node_domain::redaction::path_or_placeholder(&subject).to_owned(),
         }
     }
 
@@ -201,7 +201,7 @@ impl<T> Asked for Messages<T> {}
 pub(crate) fn calling_program(headers: &axum::http::HeaderMap) -> &str {
     let user_agent = headers.get("user-agent").and_then(|value| value.to_str().ok()).unwrap_or_default();
     let program = proto_record::source::program_of(user_agent);
-    if node_domain::quoting::holds_token(program) { "" } else { program }
+    if node_domain::redaction::holds_token(program) { "" } else { program }
 }
 
 /// The `grpc-timeout` header: up to eight digits and a unit.
@@ -222,11 +222,11 @@ pub(crate) fn timeout(text: &str) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::request::rate_limit::Throttle;
     use crate::request::streams::Streams;
-    use crate::request::throttle::Throttle;
     use node_core::clock::SystemClock;
     use node_core::config::LimitsConfig;
-    use node_core::engine::standing::Standing;
+    use node_core::engine::applied_state::Standing;
     use node_domain::State;
     use proto::v1;
 

@@ -12,10 +12,10 @@ pub mod grpc;
 pub mod json_limits;
 mod operation_metrics;
 mod quorum_check;
+pub mod rate_limit;
 pub mod refusals;
 mod retries;
 pub mod streams;
-pub mod throttle;
 mod unwrap_locks;
 mod warnings;
 

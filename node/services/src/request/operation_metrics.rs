@@ -1,6 +1,6 @@
 //! Counts and times decided requests. The handles are cached, because each lookup by labels allocates, hashes and takes a lock.
 
-use crate::counted;
+use crate::prometheus;
 use metrics::{Counter, Histogram};
 use node_domain::Rejection;
 use node_domain::operation::Operation;
@@ -17,7 +17,7 @@ thread_local! {
 
 pub(super) fn record_metrics(operation: Operation, began: Instant, refusal: Option<&Rejection>) {
     // A handle from before the recorder was installed would never count.
-    if counted::recorded().is_none() {
+    if prometheus::recorded().is_none() {
         return;
     }
     let is_refused = refusal.is_some();

@@ -6,7 +6,7 @@ use node_domain::command::Attempt;
 use node_domain::operation::FINAL_ANSWERS_LEVEL;
 use node_domain::{Command, Rejection, State};
 use std::mem::discriminant;
-use storage::planted;
+use storage::injected_bugs;
 
 /// How many times a change is tried that rests on this node's view, when the leader has a newer one.
 pub const TRIES: usize = 5;
@@ -21,7 +21,7 @@ impl Caller {
 
     /// Adds what the leader must know about this attempt, if all members can decode it.
     pub(super) fn with_attempt(&self, state: &State, command: Command) -> Command {
-        let attempt = if planted::is_back("refusal-forgotten") { Attempt::UNTRACKED } else { self.attempt };
+        let attempt = if injected_bugs::is_back("refusal-forgotten") { Attempt::UNTRACKED } else { self.attempt };
         if attempt == Attempt::default() || self.ask.credential.is_none() || state.members().level() < FINAL_ANSWERS_LEVEL {
             return command;
         }

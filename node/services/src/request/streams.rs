@@ -5,7 +5,7 @@
 use crate::request::Caller;
 use crate::request::change_feed::ChangeFeed;
 use crate::request::quorum_check::QuorumCheck;
-use crate::request::throttle::Whose;
+use crate::request::rate_limit::Whose;
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
 use node_domain::Rejection;

@@ -1,6 +1,6 @@
 //! The value of a secret, as far as a rotation looks into it: a user, a password, other fields. All of it is overwritten when it is dropped.
 
-use super::placement::{Change, Layout, Text, changed_text, part};
+use super::layout::{Change, Layout, Text, changed_text, part};
 use node_core::connection_string::Part;
 use prost::Message;
 use proto::v1;

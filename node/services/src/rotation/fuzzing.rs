@@ -1,6 +1,6 @@
 //! The entry points of the fuzz targets for connection strings and for the replies of targets that issue keys.
 
-use super::placement::{Change, changed_text, part};
+use super::layout::{Change, changed_text, part};
 pub use node_adapters::keys_in_reply;
 use node_core::connection_string::Part;
 

@@ -4,34 +4,34 @@
 //! on where the last one was. A password is in memory for one call, and overwritten after it.
 
 mod access_key;
-pub(crate) mod ages;
-mod agreement;
-mod answering;
-mod beginning;
+pub(crate) mod age_metric;
 pub mod calendar;
 mod credential;
-pub(crate) mod daily;
-mod drawing;
+pub(crate) mod daily_summary;
+mod drift;
 #[doc(hidden)]
 pub mod fuzzing;
-pub(crate) mod issuer;
-mod issuing;
-pub(crate) mod outside;
-mod placement;
-mod pulse;
+mod generator;
+mod heartbeat;
+pub(crate) mod key_issuer;
+mod key_steps;
+mod layout;
+mod ownership;
 mod queue;
+mod reachability;
 mod readers;
 mod replicas;
+mod start;
 mod steps;
 pub(crate) mod stored_value;
+pub(crate) mod target;
 mod verification;
-mod whose;
 
 use crate::outgoing::Outgoing;
-use answering::Answering;
 pub use credential::password_in;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+pub(crate) use heartbeat::Pulse;
 use node_adapters::Fault;
 use node_core::clock::Clock;
 use node_core::engine::Engine;
@@ -39,9 +39,9 @@ use node_core::engine::rules::RuleChecker;
 use node_core::fault;
 use node_domain::ids::{SecretId, Stamp};
 use parking_lot::Mutex;
-pub(crate) use pulse::Pulse;
 use queue::Queue;
 use raft::{Replica, Role};
+use reachability::Answering;
 pub(crate) use readers::waits_for;
 use std::collections::{HashMap, HashSet};
 use std::pin::pin;

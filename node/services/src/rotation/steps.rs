@@ -2,12 +2,12 @@
 
 use super::calendar::Calendar;
 use super::credential::Credential;
-use super::issuing::{Issuing, issuing_account, step_of};
-use super::outside::{in_time, newest_value, read, read_for};
+use super::key_steps::{Issuing, issuing_account, step_of};
+use super::ownership::user_of;
 use super::queue::Item;
 use super::readers::waits_for;
+use super::target::{in_time, newest_value, read, read_for};
 use super::verification::model;
-use super::whose::user_of;
 use super::{Rotator, Term};
 use node_adapters::{Answer, Fault, Login};
 use node_core::engine::View;

@@ -1,7 +1,7 @@
 //! The current value of a secret that has a rotation target, and the test of whether that target accepts it.
 
-use super::issuer::{key_in, reach_issuer};
-use super::outside::{reach, read_for};
+use super::key_issuer::{key_in, reach_issuer};
+use super::target::{reach, read_for};
 use crate::outgoing::Outgoing;
 use node_adapters::Login;
 use node_core::clock::Clock;

@@ -1,8 +1,8 @@
 //! The end state of a rotation outside: the first of two users stays as its owner made it, and the old password no longer logs in.
 
 use super::Rotator;
+use super::ownership::{SECOND, user_of};
 use super::steps::{Job, Trouble};
-use super::whose::{SECOND, user_of};
 use node_adapters::{Fault, Login, Outside};
 use node_domain::rotation::{Account, Run, Schedule, Whose};
 
@@ -80,7 +80,7 @@ pub(super) async fn model<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_adapters::twin::Twin;
+    use node_adapters::fake::Twin;
     use node_domain::ids::ConnectionName;
 
     #[tokio::test]

@@ -1,17 +1,17 @@
 //! Background tasks of the built-in services. Most of them work only while this node leads.
 
 pub mod alerts;
-pub mod concerns;
-mod keeping;
+pub mod health_alerts;
 pub mod periodic;
 mod pki;
 mod rewrap;
+mod seal_sync;
 pub mod snapshots;
 mod transit;
 
 use crate::leases::Ender;
 use crate::outgoing::Outgoing;
-use crate::rotation::{Pulse, Rotator, ages, daily};
+use crate::rotation::{Pulse, Rotator, age_metric, daily_summary};
 use alerts::AlertManager;
 use futures::future::BoxFuture;
 use node_core::clock::Clock;
@@ -40,8 +40,8 @@ impl Areas {
     pub fn start(self, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
         let Areas { engine, replica, clock, outgoing, http, pulse } = self;
         until(stop, tasks, Ender::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone()).run());
-        until(stop, tasks, daily::tell(engine.clone(), replica.clone(), clock.clone()));
-        until(stop, tasks, ages::tell(engine.clone()));
+        until(stop, tasks, daily_summary::tell(engine.clone(), replica.clone(), clock.clone()));
+        until(stop, tasks, age_metric::tell(engine.clone()));
         until(stop, tasks, Rotator::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone(), pulse).run());
         until(stop, tasks, transit::run(engine.clone(), replica.clone(), clock.clone()));
         until(stop, tasks, pki::run(engine.clone(), replica.clone(), clock.clone()));
@@ -80,7 +80,7 @@ impl Managed {
 /// Starts the managers of keys; they end at `stop`.
 pub fn start(managed: Managed, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
     until(stop, tasks, managed.rotation.clone().follow_kms_keys());
-    let keeping = keeping::run(managed.clone());
+    let keeping = seal_sync::run(managed.clone());
     let rewrapping = rewrap::run(managed);
     until(stop, tasks, keeping);
     until(stop, tasks, rewrapping);

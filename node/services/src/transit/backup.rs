@@ -1,7 +1,7 @@
 //! A key whole, as text for whoever keeps it: what is in it opens everything that the key has encrypted.
 
-use super::opened::Opened;
-use super::texts::{from_base64, to_base64};
+use super::encoding::{from_base64, to_base64};
+use super::key::Opened;
 use node_domain::areas::transit::Terms;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;

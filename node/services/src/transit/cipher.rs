@@ -2,7 +2,7 @@
 //!
 //! A ciphertext of a cipher with a single key is the nonce of 12 bytes, the text and the tag of 16, as Vault has it.
 
-use super::opened::{Opened, damaged};
+use super::key::{Opened, damaged};
 use aws_lc_rs::aead::{self, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::hmac;
 use aws_lc_rs::rsa::{

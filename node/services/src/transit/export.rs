@@ -1,8 +1,8 @@
 //! Keys as text, for whoever may take them out.
 
 use super::curves::Curve;
-use super::opened::{HMAC_KEY_BYTES, Opened, damaged};
-use super::texts::to_base64;
+use super::encoding::to_base64;
+use super::key::{HMAC_KEY_BYTES, Opened, damaged};
 use aws_lc_rs::encoding::{AsDer, EcPrivateKeyRfc5915Der, Pkcs8V1Der, PublicKeyX509Der};
 use aws_lc_rs::signature::{ED25519, EcdsaKeyPair, Ed25519KeyPair, KeyPair, ParsedPublicKey};
 use node_domain::areas::transit::{Deed, KeyKind, KeyVersion};

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::{
     delivery::{Destination, Method, TokenSource},
-    documents::{toml, typed},
+    documents::{deserialize, toml},
     exit::Failure,
     input,
     settings::TemplateConfig,
@@ -53,7 +53,7 @@ impl Config {
             Failure::usage(format!("cannot use {}", path.display()), why, "`holdfast agent --help` shows an example")
         };
         let file: ConfigFile =
-            toml::read(&input::text_of(path)?).and_then(typed::of).map_err(|flaw| invalid(flaw.to_string()))?;
+            toml::read(&input::text_of(path)?).and_then(deserialize::of).map_err(|flaw| invalid(flaw.to_string()))?;
         let (method, sink) = match file.auth {
             None => (None, None),
             Some(mut table) => {

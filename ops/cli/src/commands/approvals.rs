@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{
     exit::{Doing, Exit, Failure},
-    output::{mask::harmless, people, table, time},
+    output::{display_names, mask::harmless, table, time},
     settings::Session,
 };
 
@@ -28,7 +28,7 @@ impl Approvals {
         let items: Vec<_> = answer.items.iter().map(document).collect();
         let outcomes: Vec<_> = answer.outcomes.iter().map(outcome_document).collect();
         let shown = json!({ "items": items, "outcomes": outcomes, "index": answer.index });
-        session.out.show(&people::with_names(shown, &answer.display_names), |out| {
+        session.out.show(&display_names::with_names(shown, &answer.display_names), |out| {
             write_waiting(out, &answer)?;
             if self.mine { Ok(()) } else { write_outcomes(out, &answer) }
         })
@@ -54,8 +54,8 @@ pub(super) async fn name_other_kind(client: &Client, id: u64, failure: Failure) 
 }
 
 /// `1 of 2 (ana)`.
-pub(super) fn progress(names: &people::Names, approved_by: &[String], needed: u32) -> String {
-    let by = if approved_by.is_empty() { String::new() } else { format!(" ({})", people::list(names, approved_by)) };
+pub(super) fn progress(names: &display_names::Names, approved_by: &[String], needed: u32) -> String {
+    let by = if approved_by.is_empty() { String::new() } else { format!(" ({})", display_names::list(names, approved_by)) };
     format!("{} of {needed}{by}", approved_by.len())
 }
 
@@ -87,7 +87,7 @@ fn write_outcomes(out: &mut dyn Write, answer: &v1::ListApprovalsResponse) -> io
     }
     writeln!(out, "\nYour recent requests:")?;
     let row = |one: &v1::RequestOutcome| {
-        let by = people::one(&answer.display_names, &one.closed_by);
+        let by = display_names::one(&answer.display_names, &one.closed_by);
         [one.kind.clone(), one.id.to_string(), one.state.clone(), by, one.summary.clone(), one.rejection_reason.clone()]
     };
     table::rows(out, &["KIND", "ID", "OUTCOME", "BY", "REQUEST", "REJECTED BECAUSE"], answer.outcomes.iter().map(row))
@@ -104,7 +104,7 @@ fn outcome_document(outcome: &v1::RequestOutcome) -> Value {
     })
 }
 
-fn row(item: &v1::ApprovalItem, names: &people::Names) -> [String; 7] {
+fn row(item: &v1::ApprovalItem, names: &display_names::Names) -> [String; 7] {
     let approvals = match item.approvals_needed {
         0 => "-".to_owned(),
         needed => format!("{} of {needed}", item.approved_by.len()),
@@ -113,7 +113,7 @@ fn row(item: &v1::ApprovalItem, names: &people::Names) -> [String; 7] {
     [
         item.kind.clone(),
         item.id.to_string(),
-        people::one(names, &item.requester),
+        display_names::one(names, &item.requester),
         approvals,
         deadline,
         item.summary.clone(),

@@ -14,9 +14,8 @@ use zeroize::Zeroizing;
 use super::policy::rule;
 use crate::{
     documents::{
-        json,
+        deserialize, json,
         node::{Kind, Node},
-        typed,
     },
     exit::Failure,
     value::Plain,
@@ -120,7 +119,7 @@ impl Archive {
             Some(other) => return Err(refuse(format!("it has format version {other}"), "use the release that wrote it")),
             None => return Err(refuse("it does not have \"holdfast_export\": 1".to_owned(), "import other files without --all")),
         }
-        let archive: Archive = typed::of(node).map_err(|flaw| damaged(flaw.to_string()))?;
+        let archive: Archive = deserialize::of(node).map_err(|flaw| damaged(flaw.to_string()))?;
         archive.inconsistency().map_or(Ok(archive), |why| Err(damaged(why)))
     }
 

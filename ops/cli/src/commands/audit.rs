@@ -6,7 +6,7 @@ mod detail;
 mod evidence;
 mod export;
 mod history;
-mod lines;
+mod line_format;
 mod location;
 mod prove;
 mod reader_list;

@@ -16,7 +16,7 @@ use serde_json::json;
 use crate::{
     exit::{Doing, Failure},
     numbers,
-    output::{self, people, table, time},
+    output::{self, display_names, table, time},
     settings::Session,
 };
 
@@ -161,7 +161,7 @@ async fn list(session: &Session, client: &Client, filter: v1::ListBreakGlassRequ
                 time::local(request.requested_at_ms),
                 kind,
                 profile,
-                people::one(&request.display_names, &requester),
+                display_names::one(&request.display_names, &requester),
                 status::state(request),
                 reason,
             ]

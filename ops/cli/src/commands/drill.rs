@@ -3,9 +3,9 @@
 mod audit_history;
 mod checks;
 mod freshness;
-mod interruption;
 mod report;
 mod scratch;
+mod signals;
 
 use std::{
     path::PathBuf,
@@ -21,9 +21,9 @@ use crate::{
     output::time::parse_duration,
     settings::Session,
 };
-use interruption::Interruption;
 use report::{Report, Step};
 use scratch::Scratch;
+use signals::Interruption;
 
 /// Ctrl-C also ends the scratch nodes, and their end may be noticed first. After a failure, the signal may take this long to arrive.
 const SIGNAL_DELAY: Duration = Duration::from_millis(100);

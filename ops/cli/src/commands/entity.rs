@@ -11,7 +11,7 @@ use tonic::Code;
 use super::issuer::claim as pair;
 use crate::{
     exit::{Doing, Failure},
-    output::{people, table, time},
+    output::{display_names, table, time},
     settings::Session,
 };
 
@@ -279,5 +279,5 @@ fn document(entity: &v1::Entity) -> Value {
         "version": entity.version,
         "updated": time::utc(entity.updated_at_ms),
     });
-    people::with_name(document, &entity.display_name)
+    display_names::with_name(document, &entity.display_name)
 }

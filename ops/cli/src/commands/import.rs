@@ -2,7 +2,7 @@
 
 mod all;
 mod names;
-mod survey;
+mod preflight;
 mod vault;
 mod writer;
 
@@ -12,7 +12,7 @@ use clap::{Args, Subcommand};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
-use self::survey::{Outlook, There};
+use self::preflight::{Outlook, There};
 use crate::{
     commands::{
         archive::Archive,
@@ -153,7 +153,7 @@ impl Import {
         let mut fates = Vec::new();
         let mut changed = entries;
         if self.overwrite || (self.propose && self.skip_existing) {
-            let there = survey::there(session, &client, &environment, &prefix, &changed, self.overwrite).await?;
+            let there = preflight::there(session, &client, &environment, &prefix, &changed, self.overwrite).await?;
             let emptied = changed.iter().zip(&there).filter(|((_, plain), there)| plain.is_empty() && there.is_other());
             warn_of_empty(session, &emptied.map(|((path, _), _)| path.as_str()).collect::<Vec<_>>());
             let mut there = there.into_iter();

@@ -3,9 +3,9 @@
 mod browser;
 mod callback;
 mod discovery;
+mod interactive;
 mod method;
 mod oidc;
-mod person;
 mod vault_api;
 
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ use self::method::{Kind, Method, Options};
 use crate::{
     exit::{Cause, Doing, Failure},
     input,
-    output::{Format, mask, people, time},
+    output::{Format, display_names, mask, time},
     settings::Session,
 };
 
@@ -98,7 +98,7 @@ impl Login {
         if self.is_of_workload() {
             return self.keep(&session, self.as_workload(&session).await?.into(), None);
         }
-        let (granted, method) = person::log_in(&session, &self.person).await.map_err(|failure| {
+        let (granted, method) = interactive::log_in(&session, &self.person).await.map_err(|failure| {
             let url = server.as_deref().unwrap_or("URL");
             let next = format!(
                 "check the address. For a private CA, get its certificate from your administrator, and add it: \
@@ -167,7 +167,7 @@ impl Login {
                 path
             }
         };
-        let name = people::label(&details.principal, &details.display_name);
+        let name = display_names::label(&details.principal, &details.display_name);
         let who = if name.is_empty() { format!("the holder of token {}", details.accessor) } else { mask::harmless(&name) };
         if let Some(variable) = session.token_variable {
             session.out.warn(&format!("{variable} is set and overrides this login: unset {variable} to continue as {who}"));

@@ -10,7 +10,7 @@ use proto_client::{Client, v1};
 use super::confirm;
 use crate::{
     exit::{Doing, Exit, Failure},
-    output::{mask::harmless, people},
+    output::{display_names, mask::harmless},
     settings::Session,
 };
 use checklist::Checklist;
@@ -175,7 +175,7 @@ impl Offboard {
         format!(
             "{}\nThis is the plan for {}, in all environments.",
             lines.join("\n"),
-            harmless(&people::label(&self.name, &inventory.display_name))
+            harmless(&display_names::label(&self.name, &inventory.display_name))
         )
     }
 

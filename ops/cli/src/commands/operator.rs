@@ -4,7 +4,7 @@ mod init;
 mod recover;
 mod rekey;
 mod root;
-pub(super) mod secrets;
+pub(super) mod seal_input;
 mod unseal;
 
 use std::io::{self, Write};
@@ -275,7 +275,7 @@ async fn adopt(
     file: Option<std::path::PathBuf>,
     setup_code: Option<&std::path::Path>,
 ) -> Result<(), Failure> {
-    let setup_code = String::clone(&*secrets::setup_code(session, setup_code)?);
+    let setup_code = String::clone(&*seal_input::setup_code(session, setup_code)?);
     let seal_file = match file {
         Some(path) => {
             let read = std::fs::read(&path).map_err(|error| Failure::io(format!("cannot read {}", path.display()), &error));
@@ -292,7 +292,7 @@ async fn adopt(
     };
     let request = v1::AdoptRequest { seal_file, setup_code };
     let answer = new.seal().adopt(request).await.doing(|| format!("send the seal file to {name}"));
-    let answer = answer.map_err(secrets::about_setup_code)?;
+    let answer = answer.map_err(seal_input::about_setup_code)?;
     session.out.done(
         &json!({ "node": node, "generation": answer.generation, "phase": answer.phase }),
         &format!("{name} has generation {} of the seal file and is {}: unseal it", answer.generation, answer.phase),

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use self::rule::{Document, Rule, When};
 use crate::{
     commands::change::Proposal,
-    documents::typed,
+    documents::deserialize,
     exit::{Doing, Failure},
     input,
     output::{table, time},
@@ -146,7 +146,7 @@ impl Command {
 
 fn document_of(file: &str) -> Result<Document, Failure> {
     let text = input::text(file)?;
-    let read = typed::read(&text);
+    let read = deserialize::read(&text);
     if read.is_err() && text.lines().any(|line| line.trim_start().starts_with("path \"")) {
         let next = "write it unchanged with `bao policy write NAME FILE` or `vault policy write`";
         return Err(Failure::usage(
@@ -275,7 +275,7 @@ mod tests {
         let rules = vec![plain.clone(), plain.under(when)];
         let policy = v1::Policy { version: 3, updated_at_ms: 1, ..proposed("a".into(), rules.clone()).unwrap() };
         for text in [crate::output::document::yaml(&document(&policy)), crate::output::document::json(&document(&policy))] {
-            let read: Document = typed::read(&text).unwrap();
+            let read: Document = deserialize::read(&text).unwrap();
             assert_eq!(proposed("a".into(), read.rules).unwrap().rules, policy.rules, "{text}");
         }
     }

@@ -1,6 +1,6 @@
 //! `holdfast posture`.
 
-mod content;
+mod render;
 
 use std::path::PathBuf;
 
@@ -151,20 +151,20 @@ fn write(
     out: Option<PathBuf>,
 ) -> Result<(), Failure> {
     let text = match format {
-        None => return session.out.show(&content::document(report), |out| content::table(out, report, is_grouped)),
+        None => return session.out.show(&render::document(report), |out| render::table(out, report, is_grouped)),
         Some(PostureFormat::Table) => {
             let mut bytes: Vec<u8> = Vec::new();
-            content::table(&mut bytes, report, is_grouped)?;
+            render::table(&mut bytes, report, is_grouped)?;
             String::from_utf8_lossy(&bytes).into_owned()
         }
-        Some(PostureFormat::Markdown) => page::markdown(&content::blocks(report)),
-        Some(PostureFormat::Html) => page::html(&content::blocks(report)),
-        Some(PostureFormat::Json) => document::json(&content::document(report)) + "\n",
+        Some(PostureFormat::Markdown) => page::markdown(&render::blocks(report)),
+        Some(PostureFormat::Html) => page::html(&render::blocks(report)),
+        Some(PostureFormat::Json) => document::json(&render::document(report)) + "\n",
     };
     let Some(path) = out else { return session.out.text(&text) };
     report_file::write(&path, &text)?;
     let file = path.display().to_string();
-    session.out.done(&json!({ "file": file }), &format!("wrote {file}: {}", content::summary(report)))
+    session.out.done(&json!({ "file": file }), &format!("wrote {file}: {}", render::summary(report)))
 }
 
 /// Counts of findings, as `pdca` shows them too.

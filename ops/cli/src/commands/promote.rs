@@ -13,7 +13,7 @@ use crate::{
     },
     exit::{Cause, Doing, Failure},
     numbers,
-    output::{people, table, time},
+    output::{display_names, table, time},
     resolver::Purpose,
     settings::Session,
 };
@@ -150,7 +150,7 @@ async fn list(session: &Session, client: &Client, open_only: bool) -> Result<(),
             let way = format!("{} → {}", plan.from, plan.to);
             let secrets = plan.items.len().to_string();
             let created = time::local(plan.created_at_ms);
-            let requester = people::one(&plan.display_names, &plan.requested_by);
+            let requester = display_names::one(&plan.display_names, &plan.requested_by);
             [plan.id.to_string(), plan.state.clone(), way, secrets, requester, approvals(plan), created]
         };
         let titles = ["ID", "STATE", "DIRECTION", "SECRETS", "REQUESTED BY", "APPROVALS", "CREATED"];
@@ -169,7 +169,7 @@ fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
             ("promotion", plan.id.to_string()),
             ("state", plan.state.clone()),
             ("direction", format!("{} → {}", plan.from, plan.to)),
-            ("requested by", people::one(&plan.display_names, &plan.requested_by)),
+            ("requested by", display_names::one(&plan.display_names, &plan.requested_by)),
             ("approvals", approvals(plan)),
             ("reason", plan.reason.clone()),
             ("expires", time::local(plan.expires_at_ms)),
@@ -226,5 +226,5 @@ fn document(plan: &v1::Promotion) -> Value {
         "expires": time::utc(plan.expires_at_ms),
         "index": plan.index,
     });
-    people::with_names(document, &plan.display_names)
+    display_names::with_names(document, &plan.display_names)
 }

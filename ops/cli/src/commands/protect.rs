@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::{
     exit::{Doing, Exit, Failure},
     numbers,
-    output::{people, table, time},
+    output::{display_names, table, time},
     settings::Session,
 };
 
@@ -78,7 +78,7 @@ async fn list(session: &Session, all: bool) -> Result<(), Failure> {
         };
         let state = if measure.lifted_by.is_empty() { measure.state.clone() } else { format!("lifted by {}", measure.lifted_by) };
         let (id, ends, alert) = (measure.id.to_string(), time::relative(measure.ends_at_ms), measure.alert.to_string());
-        let principal = people::label(&measure.principal, &measure.display_name);
+        let principal = display_names::label(&measure.principal, &measure.display_name);
         [id, action, principal, measure.rule.clone(), state, ends, alert, measure.text.clone()]
     };
     let titles = ["ID", "MEASURE", "PRINCIPAL", "RULE", "STATE", "ENDS", "ALERT", "FINDING"];
@@ -122,7 +122,7 @@ fn documents(measures: &[v1::Measure]) -> Value {
             "rotated": measure.rotated,
             "not_rotated": measure.not_rotated,
         });
-        people::with_name(document, &measure.display_name)
+        display_names::with_name(document, &measure.display_name)
     };
     json!({ "measures": measures.iter().map(document).collect::<Vec<_>>() })
 }

@@ -1,14 +1,14 @@
 //! `holdfast rotate`.
 
 mod calendar;
-mod drawn;
 mod emergency;
+mod generator;
 mod now;
 mod revocation;
 mod schedule;
 mod status;
+mod timing;
 mod update;
-mod when;
 
 use clap::Subcommand;
 

@@ -10,7 +10,7 @@ use clap::Args;
 use storage_crypto::{Ring, SealFile, SealKey, SealKind, SealedWith, SecretBytes, Shares};
 use zeroize::Zeroizing;
 
-use super::operator::secrets;
+use super::operator::seal_input;
 use crate::{
     exit::{Exit, Failure},
     input, server,
@@ -82,13 +82,15 @@ fn ask(path: &Path, file: &SealFile) -> Result<SealKey, Failure> {
     let key = match file.sealed_with() {
         SealedWith::Shamir(set) => {
             let mut shares = Shares::new(set);
-            for text in secrets::ask_current("shamir", set.threshold.into())? {
+            for text in seal_input::ask_current("shamir", set.threshold.into())? {
                 shares.add(&text).map_err(|error| refused(path, error))?;
             }
             SealKey::from_shares(&shares).map_err(Into::into)
         }
-        SealedWith::Passphrase(kdf) => SealKey::from_passphrase(&SecretBytes::from(secrets::ask("passphrase")?.to_string()), kdf),
-        SealedWith::KeyFile => SealKey::from_key_file(&secrets::ask("contents of the key file")?),
+        SealedWith::Passphrase(kdf) => {
+            SealKey::from_passphrase(&SecretBytes::from(seal_input::ask("passphrase")?.to_string()), kdf)
+        }
+        SealedWith::KeyFile => SealKey::from_key_file(&seal_input::ask("contents of the key file")?),
         SealedWith::Kms(_) => return Err(refused(path, "only KMS keys open it").next("omit --unseal-stdin")),
     };
     key.map_err(|error| refused(path, error))

@@ -1,27 +1,27 @@
 //! `holdfast secret`.
 
+mod aliases;
 mod browse;
-mod change;
+mod bulk_delete;
 mod compare;
 mod copy;
+mod delete;
 pub(super) mod destroy;
-mod difference;
+mod diff;
 mod edit;
+mod get;
 mod metadata;
-mod named;
 mod put;
-mod read;
+mod rollback;
 mod search;
-mod several;
-mod versions;
 
 pub(crate) use browse::List;
 pub(crate) use compare::Compare;
 pub(crate) use copy::{Copy, copy_environment};
+pub(crate) use delete::Delete;
 pub(crate) use edit::Edit;
+pub(crate) use get::{Get, partial};
 pub(crate) use put::Put;
-pub(crate) use read::{Get, partial};
-pub(crate) use versions::Delete;
 
 pub(crate) use crate::variables::variable;
 
@@ -39,7 +39,7 @@ pub(crate) enum Command {
     Put(put::Put),
     /// Read one secret, or several.
     #[command(visible_alias = "read")]
-    Get(read::Get),
+    Get(get::Get),
     /// Edit a secret or a folder in your editor.
     Edit(edit::Edit),
     /// List secrets below a folder.
@@ -51,17 +51,17 @@ pub(crate) enum Command {
     /// Show who has read a secret, and who was refused.
     Readers(Readers),
     /// Compare two versions; values stay masked.
-    Diff(difference::Diff),
+    Diff(diff::Diff),
     /// Show or change the metadata of a secret.
     Metadata(metadata::Metadata),
     /// Write the value of an older version as a new version.
-    Rollback(change::Rollback),
+    Rollback(rollback::Rollback),
     /// Soft-delete versions; `undelete` restores them.
-    Delete(versions::Delete),
+    Delete(delete::Delete),
     /// Restore soft-deleted versions.
-    Undelete(versions::Undelete),
+    Undelete(delete::Undelete),
     /// Permanently delete values and their keys; the record that they existed remains.
-    Destroy(versions::Destroy),
+    Destroy(delete::Destroy),
     /// Copy a secret or a folder, also to another environment.
     #[command(visible_alias = "cp")]
     Copy(copy::Copy),
@@ -69,11 +69,11 @@ pub(crate) enum Command {
     #[command(visible_alias = "mv")]
     Move(copy::Move),
     /// Create a secret that does not exist yet.
-    Create(named::Create),
+    Create(aliases::Create),
     /// Rotate one secret now.
-    Rotate(named::Rotate),
+    Rotate(aliases::Rotate),
     /// Show the audit log's records for a period.
-    Audit(named::Audit),
+    Audit(aliases::Audit),
 }
 
 impl Command {

@@ -1,13 +1,13 @@
 //! `holdfast snapshot`.
 
-mod check;
 mod keys;
+mod list;
 mod names;
 mod prune;
 pub(super) mod restorable;
 mod restore;
 mod save;
-mod show;
+mod verify;
 
 use std::path::{Path, PathBuf};
 
@@ -141,12 +141,12 @@ impl Command {
             Command::Save { incremental, to: None, name } => save::there(session, incremental, name.as_deref()).await,
             Command::Name { name, file, from } => names::name(session, from.as_deref(), &name, &file).await,
             Command::Unname { name, from } => names::unname(session, from.as_deref(), &name).await,
-            Command::Inspect { file } => check::inspect(session, &file),
+            Command::Inspect { file } => verify::inspect(session, &file),
             Command::Verify { place, epoch, signer, seal_file, seal_key_file, unseal } => {
                 let keys = keys::open(seal_file.as_deref(), seal_key_file.as_deref(), &unseal)?;
-                check::verify(session, &place, epoch, signer.as_deref(), keys.as_ref()).await
+                verify::verify(session, &place, epoch, signer.as_deref(), keys.as_ref()).await
             }
-            Command::List { from } => show::list(session, from.as_deref()).await,
+            Command::List { from } => list::list(session, from.as_deref()).await,
             Command::Restore(restore) => restore.run(session).await,
             Command::Prune { keep, older_than, from, dry_run } => {
                 prune::run(session, &prune::Prune { keep, older_than, from, dry_run }).await

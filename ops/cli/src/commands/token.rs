@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 use crate::{
     accessor,
     exit::{Doing, Failure},
-    output::{Format, people, table, time},
+    output::{Format, display_names, table, time},
     settings::Session,
 };
 
@@ -198,7 +198,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
             let (created, expires) = (time::local(token.created_at_ms), time::end(token.expires_at_ms));
             [
                 token.accessor.clone(),
-                people::label(&token.principal, &token.display_name),
+                display_names::label(&token.principal, &token.display_name),
                 token.policies.join(","),
                 token.roles.join(","),
                 created,
@@ -338,7 +338,7 @@ pub(crate) fn document(token: &v1::Token) -> Value {
         "ended": time::has_passed(token.expires_at_ms),
         "last_used": time::utc(token.last_used_at_ms),
     });
-    people::with_name(document, &token.display_name)
+    display_names::with_name(document, &token.display_name)
 }
 
 #[cfg(test)]

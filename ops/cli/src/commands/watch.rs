@@ -7,9 +7,9 @@ use serde_json::json;
 use crate::{
     commands::{folder, located, maintenance},
     exit::{Doing, Failure},
-    following::{resume, until_broken},
     output::{mask::harmless, time},
     settings::Session,
+    stream_resume::{resume, until_broken},
 };
 
 /// Shows changes as they happen. It ends when it is interrupted.

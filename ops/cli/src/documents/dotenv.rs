@@ -7,7 +7,7 @@
 
 use proto_text::{called, is_typographic_quote, unseen, with_unix_line_ends};
 
-use super::{Flaw, Names, Remark, Remarks, TYPOGRAPHIC_QUOTE, has_reference, lines::is_variable};
+use super::{Flaw, Names, Remark, Remarks, TYPOGRAPHIC_QUOTE, env_lines::is_variable, has_reference};
 
 /// Behind a value: it is the JSON of a secret with fields.
 pub(super) const FIELDS: &str = "holdfast: fields";

@@ -9,14 +9,14 @@ use proptest::{
 };
 use serde_json::{Value, json};
 
-use super::{lines, node::Node, yaml_text};
+use super::{env_lines, node::Node, yaml_writer};
 
 const PYTHON: &str = "import json, sys, dotenv; print(json.dumps(dotenv.dotenv_values(sys.argv[1])))";
 
 /// Names and values, some hard to write, the same at each run.
 fn pairs(is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, String> {
     let mut runner = TestRunner::deterministic();
-    let made = (0..400).flat_map(|_| lines::tests::values().new_tree(&mut runner).expect("there are values").current());
+    let made = (0..400).flat_map(|_| env_lines::tests::values().new_tree(&mut runner).expect("there are values").current());
     let known =
         ["", "no", "0x1F", "-----BEGIN KEY-----\nQUJD\n-----END KEY-----\n", r"C:\new\x", "it's", "a\\", "a\\\\b", "#a", "$(id)"];
     let values = known.map(str::to_owned).into_iter().chain(made).filter(|value| is_wanted(value));
@@ -24,11 +24,12 @@ fn pairs(is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, String> {
 }
 
 fn dotenv(pairs: &BTreeMap<String, String>) -> String {
-    lines::all_for_shells(pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()))).expect("a variable can hold them")
+    env_lines::all_for_shells(pairs.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+        .expect("a variable can hold them")
 }
 
 fn is_common(value: &str) -> bool {
-    lines::for_shells("A", value).is_ok_and(|line| line.is_common)
+    env_lines::for_shells("A", value).is_ok_and(|line| line.is_common)
 }
 
 /// What a program prints that is given a file with the text.
@@ -93,12 +94,12 @@ fn a_library_of_yaml_1_1_reads_texts_as_texts() {
     let document = json!(document);
     if has("python3", &["-c", "import yaml"]) {
         let python = "import json, sys, yaml; print(json.dumps(yaml.safe_load(open(sys.argv[1], encoding='utf-8'))))";
-        let read = read_by("python3", &["-c", python], &yaml_text::write(&Node::from(&document)));
+        let read = read_by("python3", &["-c", python], &yaml_writer::write(&Node::from(&document)));
         assert!(serde_json::from_slice::<Value>(&read).unwrap() == document);
     }
     let library = "const text = require('fs').readFileSync(process.argv[1], 'utf8'); console.log(JSON.stringify(require('js-yaml').load(text)))";
     if has("node", &["-e", "require('js-yaml')"]) {
-        let read = read_by("node", &["-e", library], &yaml_text::write(&Node::from(&document)));
+        let read = read_by("node", &["-e", library], &yaml_writer::write(&Node::from(&document)));
         assert!(serde_json::from_slice::<Value>(&read).unwrap() == document);
     }
 }

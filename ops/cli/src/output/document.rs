@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::documents::{json, node::Node, yaml_text};
+use crate::documents::{json, node::Node, yaml_writer};
 
 const SCHEMA: &str = "holdfast/v1";
 
@@ -40,7 +40,7 @@ pub(crate) fn json_line(body: &impl Serialize) -> String {
 pub(crate) fn yaml(body: &impl Serialize) -> String {
     let text = json_line(body);
     // What is nested deeper than is read is YAML as it is, too.
-    json::read(&text).map_or_else(|_| format!("{text}\n"), |node| yaml_text::write(&node))
+    json::read(&text).map_or_else(|_| format!("{text}\n"), |node| yaml_writer::write(&node))
 }
 
 /// An answer that holds values, as documents of this schema have it: their numbers keep every digit.

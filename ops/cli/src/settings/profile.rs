@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{Variables, home};
 use crate::{
-    documents::{toml, typed},
+    documents::{deserialize, toml},
     exit::Failure,
     input,
 };
@@ -109,7 +109,7 @@ pub(super) fn profile(given: Option<&Path>, variables: Variables<'_>) -> Result<
 
 fn read(path: &Path) -> Result<Profile, Failure> {
     let text = input::text_of(path)?;
-    let mut profile: Profile = toml::read(&text).and_then(typed::of).map_err(|flaw| {
+    let mut profile: Profile = toml::read(&text).and_then(deserialize::of).map_err(|flaw| {
         let known = "it may hold addr, ca_file, token_file, environment and server_name, each as NAME = \"TEXT\"";
         Failure::usage(format!("cannot use the profile {}", path.display()), flaw.to_string(), known)
     })?;

@@ -10,7 +10,7 @@ use std::{
 use serde::Deserialize;
 
 use crate::{
-    documents::{toml, typed},
+    documents::{deserialize, toml},
     exit::Failure,
     input,
     secret_path::{may_be_environment, project_folder},
@@ -86,7 +86,7 @@ impl ProjectFile {
             let why = format!("it has version {version}, and this release knows version {VERSION}");
             return Err(ProjectFile::invalid(root, why).next("upgrade holdfast"));
         }
-        let read = toml::read(&text).and_then(typed::of);
+        let read = toml::read(&text).and_then(deserialize::of);
         let mut file: ProjectFile = read.map_err(|flaw| ProjectFile::invalid(root, flaw.to_string()))?;
         (file.version, file.environment) = (version, file.environment.trim().to_owned());
         if !may_be_environment(&file.environment) {
@@ -141,7 +141,7 @@ fn has_line(text: &str, start: &str) -> bool {
 }
 
 fn version_of(text: &str) -> u32 {
-    match toml::read(text).and_then(typed::of::<Versioned>) {
+    match toml::read(text).and_then(deserialize::of::<Versioned>) {
         Ok(Versioned { version }) => version.unwrap_or(has_line(text, PROJECT_HEADER).into()),
         // A broken file with a version must fail, and not be ignored as an old one.
         Err(_) => (has_line(text, PROJECT_HEADER) || has_line(text, "version")).into(),

@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use super::{
     ADDRESS_DEFAULT, Globals, ProjectFile, Session, Variables,
     credentials::{TOKEN_VARIABLES, TokenFrom, login_file, token},
+    login,
     profile::{profile, with_scheme},
-    remembered,
 };
 use crate::{exit::Failure, output::Output};
 
@@ -29,7 +29,7 @@ impl Session {
         }
         let addresses: Vec<String> = addresses.iter().map(|address| with_scheme(address)).collect();
         // A remembered CA file must not replace the system's trust store for other servers.
-        let is_chosen = |known: &String| addresses.iter().any(|address| remembered::is_same(address, known));
+        let is_chosen = |known: &String| addresses.iter().any(|address| login::is_same(address, known));
         if profile.is_from_login && !profile.addresses().iter().any(is_chosen) {
             (profile.ca_file, profile.server_name) = (None, None);
         }

@@ -7,7 +7,7 @@ use syn::{Expr, Item};
 use super::{Page, cell, text_of};
 use crate::{finding::Finding, workspace::Workspace};
 
-const SOURCE: &str = "node/services/src/counted.rs";
+const SOURCE: &str = "node/services/src/prometheus.rs";
 /// Each feature below this folder has its own table, in `metrics.rs`.
 const FEATURES: &str = "node/areas/src/";
 
@@ -38,7 +38,7 @@ with the package: [monitoring](../operate/install.md#watch-it).
 ";
 
 const TAIL: &str = "
-This page is generated from `node/services/src/counted.rs` and `node/areas/src/*/metrics.rs` by `cargo xtask bless`.
+This page is generated from `node/services/src/prometheus.rs` and `node/areas/src/*/metrics.rs` by `cargo xtask bless`.
 ";
 
 /// A line of the table.

@@ -13,17 +13,17 @@ struct Place {
 }
 
 const BOOT: &[&str] = &[
-    "node/core/src/ambient.rs",
+    "node/core/src/platform.rs",
     "node/src/boot.rs",
     "node/src/boot/",
-    "node/core/src/opening/",
+    "node/core/src/data_dir/",
     "node/src/main.rs",
     "node/src/dev.rs",
     "node/src/dev/",
     "node/core/src/kit.rs",
 ];
 /// The one implementation of the clock that boot hands out.
-const CLOCK: &[&str] = &["node/core/src/clock.rs", "node/core/src/ambient.rs", "node/src/main.rs", "node/src/dev.rs"];
+const CLOCK: &[&str] = &["node/core/src/clock.rs", "node/core/src/platform.rs", "node/src/main.rs", "node/src/dev.rs"];
 /// A file with one of these imports measures on the runtime's clock, which a test can hold still.
 const RUNTIME_CLOCK: [&[&str]; 2] =
     [&["tokio", ":", ":", "time", ":", ":", "Instant"], &["tokio", ":", ":", "time", ":", ":", "{", "Instant"]];
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn a_handler_that_names_a_protocol_is_found() {
         let text = "use tonic::Status;";
-        assert_eq!(check_source(&source("node/services/src/api/leases/making.rs", text)).len(), 1);
+        assert_eq!(check_source(&source("node/services/src/api/leases/create.rs", text)).len(), 1);
         assert_eq!(check_source(&source("node/areas/src/ssh/mod.rs", text)).len(), 1);
         assert!(check_source(&source("node/services/src/request/grpc.rs", text)).is_empty());
     }

@@ -31,8 +31,8 @@ use crate::{
     snapshot_file::SnapshotFile,
     state_machine::blocking,
     transport::{
-        acknowledged::{Acknowledged, Conversation},
-        commits::{AwaitedCommits, Joined},
+        ack_tracker::{Acknowledged, Conversation},
+        coalesce::{AwaitedCommits, Joined},
         garbled, unreachable,
     },
     types::{Member, Snapshot, SnapshotMeta, TypeConfig, Vote},

@@ -18,7 +18,7 @@ use tokio::{
 use tonic::{codegen::http::Request, service::Routes};
 use tower::ServiceExt;
 
-use super::{PeerIdentity, PeerListener, PeerStream, PeerTrust, arrivals::Arrival, trust::PeerConnection};
+use super::{PeerIdentity, PeerListener, PeerStream, PeerTrust, handshake_limit::Arrival, trust::PeerConnection};
 use crate::config::{
     ACCEPTED_KEEP_ALIVE, BULK_ANSWER, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, PEER_CONNECTIONS_MAX,
     STREAM_WINDOW_BYTES,

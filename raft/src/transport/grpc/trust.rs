@@ -18,7 +18,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::{
     PeerIdentity, PeerStream, PeerTls,
-    arrivals::Arrivals,
+    handshake_limit::Arrivals,
     identity::{self, Subject},
     peer_name,
     proof::{self, Challenges, NotAccepted, PROVEN, Proof, UNPROVEN},

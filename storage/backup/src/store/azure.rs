@@ -1,7 +1,7 @@
 //! Azure Blob Storage. Without a key, `object_store` uses the pod's workload identity, and then the machine's managed identity.
 
 use super::cloud::{REQUEST_TIMEOUT, SettingsError, Variables, retries};
-use crate::variables::AZURE_VARIABLES;
+use crate::env_vars::AZURE_VARIABLES;
 use object_store::ClientConfigKey;
 use object_store::azure::{AzureConfigKey as Key, MicrosoftAzureBuilder};
 use url::Url;

@@ -2,7 +2,7 @@
 //! A KMS seal reads the provider's variables too, and often needs other values.
 
 use super::{Store, StoreError, azure, bad, gcs, s3};
-use crate::variables::{bare_value, is_of_a_service};
+use crate::env_vars::{bare_value, is_of_a_service};
 use object_store::{ObjectStore, RetryConfig, path::Path as Location};
 use std::{sync::Arc, time::Duration};
 use url::Url;

@@ -2,7 +2,7 @@
 //! service account.
 
 use super::cloud::{REQUEST_TIMEOUT, SettingsError, Variables, retries};
-use crate::variables::GCS_VARIABLES;
+use crate::env_vars::GCS_VARIABLES;
 use object_store::ClientConfigKey;
 use object_store::gcp::{GoogleCloudStorage, GoogleCloudStorageBuilder, GoogleConfigKey as Key};
 use url::Url;

@@ -1,7 +1,7 @@
 //! Amazon S3, and stores with its API.
 
 use super::cloud::{REQUEST_TIMEOUT, SettingsError, Variables, retries};
-use crate::variables::{S3_VARIABLES, bare_value};
+use crate::env_vars::{S3_VARIABLES, bare_value};
 use object_store::ClientConfigKey;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 use proto_cloud::aws::partition::Partition;

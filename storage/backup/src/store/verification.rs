@@ -3,8 +3,8 @@
 use super::{Store, StoreError};
 use crate::check::{EntryFault, check_entry};
 use crate::entry::Entry;
-use crate::prune::{Keep, doomed};
 use crate::restorable::Restorable;
+use crate::retention::{Keep, doomed};
 use crate::set::{BackupSet, Plan, Wanted};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

@@ -248,7 +248,7 @@ fn the_largest_file_that_can_be_made_is_read_back() {
     let reference = KmsReference { key_id: text.clone(), region: Some(text.clone()), endpoint: Some(text), encrypted_seal_key };
     let seal_key = SealKey::from_kms(Key::from_bytes([1; 32]), reference).unwrap();
     let mut ring = ring();
-    for version in 2..=u32::try_from(crate::ring::ROOTS_MAX).unwrap() {
+    for version in 2..=u32::try_from(crate::root_keyring::ROOTS_MAX).unwrap() {
         ring.add_root(version, Key::from_bytes([2; 32])).unwrap();
     }
     let file = SealFile::create(&seal_key, &CLUSTER, &ring, u64::MAX, &SeededEntropy::new(1)).unwrap();

@@ -6,7 +6,7 @@ use node_domain::capacity::{self, Usage};
 use node_domain::guard::Severity;
 use node_domain::policy::Capability;
 use proto_text::shell_word;
-use storage_crypto::ring::ROOTS_MAX;
+use storage_crypto::root_keyring::ROOTS_MAX;
 
 /// This cap is in the node's keyring, not in the state.
 const ROOT_KEYS: &str = "root-key-versions";

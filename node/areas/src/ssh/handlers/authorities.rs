@@ -9,7 +9,7 @@ use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_services::api::convert;
-use node_services::api::writing::sealing;
+use node_services::api::write::sealing;
 use node_services::request::{Call, Caller, Done, Reply};
 use node_services::ssh::authority_line;
 use node_services::transit::{brought, draw, sealed};

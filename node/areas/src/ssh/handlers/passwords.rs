@@ -6,7 +6,7 @@ use node_domain::areas::ssh::{LoginOnce, Part, PasswordWish, SshCommand, SshGive
 use node_domain::identity::LoginCommand;
 use node_domain::ids::{Accessor, EnvironmentName};
 use node_domain::operation::Operation;
-use node_domain::quoting::path_or_placeholder;
+use node_domain::redaction::path_or_placeholder;
 use node_domain::{Answer, Command, Rejection};
 use node_services::api::convert;
 use node_services::request::{Call, Reply};

@@ -5,7 +5,7 @@ use node_domain::Rejection;
 use node_domain::areas::ssh::{CertificateTerms, KeySize, OptionTerms, Part, PasswordTerms, SshCommand, SshGives, SshRole};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
-use node_domain::quoting::prefix_or_placeholder;
+use node_domain::redaction::prefix_or_placeholder;
 use node_services::api::convert;
 use node_services::request::{Call, Done, Reply};
 use proto::v1;

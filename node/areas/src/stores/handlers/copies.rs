@@ -1,11 +1,11 @@
 //! Listing copies, and requests about one of them.
 
-use super::{RoutesService, command, show};
+use super::{RoutesService, command, views};
 use node_domain::Rejection;
 use node_domain::areas::stores::{CopyState, Keep, StoresCommand};
 use node_domain::ids::{EnvironmentName, IdentityName, SecretPath};
 use node_domain::operation::Operation;
-use node_domain::quoting::prefix_or_placeholder;
+use node_domain::redaction::prefix_or_placeholder;
 use node_services::api::{convert, cursor};
 use node_services::request::{Call, Reply};
 use proto::v1;
@@ -36,7 +36,7 @@ impl RoutesService {
             let is_wanted = wanted.is_none_or(|wanted| home.state_of(copy, secrets.get(&copy.path).map(Arc::as_ref)) == wanted);
             is_wanted && sight.shows(copy.path.as_str())
         });
-        let copies = shown.by_ref().take(limit).map(|copy| show::copy(state, &environment, copy)).collect();
+        let copies = shown.by_ref().take(limit).map(|copy| views::copy(state, &environment, copy)).collect();
         let next_cursor =
             shown.next().map(|copy| cursor::encode(state, format!("{}/{}", copy.store, copy.path))).unwrap_or_default();
         Ok(v1::ListStoreCopiesResponse { copies, next_cursor, index: done.index })
@@ -55,7 +55,7 @@ impl RoutesService {
         // The leader may have settled it already, or dropped the row.
         let copy = stores.filter_map(|store| home.copy(store, &path)).max_by_key(|copy| (copy.resolution.is_some(), copy.turn));
         let gone = || v1::StoreCopy { path: message.path.clone(), store: message.store.clone(), ..Default::default() };
-        Ok(copy.map_or_else(gone, |copy| show::copy(&done.view.state, &environment, copy)))
+        Ok(copy.map_or_else(gone, |copy| views::copy(&done.view.state, &environment, copy)))
     }
 
     pub(super) async fn rotate(&self, call: Call<v1::RotateByStoreRequest>) -> Reply<v1::StoreCopy> {
@@ -66,7 +66,7 @@ impl RoutesService {
         let (environment, path) = parsed?;
         let pulled = done.view.state.areas().stores.of(&environment).pulled(&path);
         let (_, copy) = pulled.ok_or_else(|| Rejection::not_found("pulled secret", &path))?;
-        Ok(show::copy(&done.view.state, &environment, copy))
+        Ok(views::copy(&done.view.state, &environment, copy))
     }
 }
 

@@ -3,9 +3,9 @@
 mod copies;
 mod plan;
 mod routes;
-pub(crate) mod show;
 mod status;
 mod stores;
+pub(crate) mod views;
 
 use crate::feature::FeatureContext;
 use node_domain::areas::AreaCommand;

@@ -1,7 +1,7 @@
 //! Writing, listing, changing and deleting routes, and their status.
 
 use super::status::status_of;
-use super::{RoutesService, command, governs, names, show};
+use super::{RoutesService, command, governs, names, views};
 use node_core::status::Refused;
 use node_domain::areas::stores::{Direction, OnDelete, OnDrift, Route, RouteAction, RouteStatus, StoresCommand, route_path};
 use node_domain::folder::Folder;
@@ -60,7 +60,7 @@ impl RoutesService {
         let routes = done.view.state.areas().stores.of(&environment).routes.values();
         let routes = routes.filter(|route| governs(&caller, &done, &environment, &route_path(route.name.as_str())));
         Ok(v1::ListRoutesResponse {
-            routes: routes.map(|route| show::route(&done.view.state, &environment, route, done.index)).collect(),
+            routes: routes.map(|route| views::route(&done.view.state, &environment, route, done.index)).collect(),
             index: done.index,
         })
     }
@@ -93,7 +93,7 @@ fn shown(done: &Done, environment: &str, name: &str) -> Reply<v1::Route> {
     let (environment, name) = names(environment, name)?;
     let route =
         done.view.state.areas().stores.of(&environment).routes.get(&name).ok_or_else(|| Rejection::not_found("route", &name))?;
-    Ok(show::route(&done.view.state, &environment, route, done.index))
+    Ok(views::route(&done.view.state, &environment, route, done.index))
 }
 
 pub(super) fn parse(message: &v1::PutRouteRequest) -> Result<(EnvironmentName, Route), Rejection> {
@@ -106,7 +106,7 @@ pub(super) fn parse(message: &v1::PutRouteRequest) -> Result<(EnvironmentName, R
     let prefix = String::from(Folder::parse(&message.prefix)?);
     let remote_prefix = match message.remote_prefix.as_str() {
         "" => prefix.clone(),
-        show::NO_PREFIX => String::new(),
+        views::NO_PREFIX => String::new(),
         // As with `prefix`, a folder may be given without its slash. One that ends in another separator is used as it is.
         text if text.ends_with(char::is_alphanumeric) => format!("{text}/"),
         text => text.to_owned(),

@@ -1,6 +1,6 @@
 //! The status of a route. `in-sync` is said of a store only after that store has confirmed at least one secret.
 
-use super::show;
+use super::views;
 use crate::stores::client::{credential_written, kind_of};
 use crate::stores::metrics::lag_ms;
 use crate::stores::names::remote_prefix;
@@ -61,11 +61,11 @@ pub(super) fn status_of(
     ];
     let problems = home.problems().filter(|copy| copy.route == route.name).take(PROBLEMS_MAX);
     Ok(v1::RouteStatus {
-        route: Some(show::route(state, environment, route, index)),
+        route: Some(views::route(state, environment, route, index)),
         state: first_that_applies(&states).to_owned(),
         active_store: active.to_string(),
         stores,
-        problems: problems.map(|copy| show::copy(state, environment, copy)).collect(),
+        problems: problems.map(|copy| views::copy(state, environment, copy)).collect(),
         warnings,
     })
 }

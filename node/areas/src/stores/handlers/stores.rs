@@ -1,6 +1,6 @@
 //! Writing, listing, checking and deleting stores.
 
-use super::{STORE_TIMEOUT, StoresService, command, governs, names, show};
+use super::{STORE_TIMEOUT, StoresService, command, governs, names, views};
 use crate::stores::client;
 use crate::stores::names::remote_prefix;
 use futures::future::try_join_all;
@@ -30,7 +30,7 @@ impl StoresService {
         if let Some(old) = before.state.areas().stores.of(&environment).stores.get(&name) {
             warn_of_dropped_options(&caller, old, store);
         }
-        Ok(show::store(&done.view.state, &environment, home, store))
+        Ok(views::store(&done.view.state, &environment, home, store))
     }
 
     /// A credential with the wrong fields is refused now, rather than reported as an outage later. Only a caller who may read it is told.
@@ -57,7 +57,7 @@ impl StoresService {
         let home = done.view.state.areas().stores.of(&environment);
         let shown = home.stores.values().filter(|store| governs(&caller, &done, &environment, &store_path(store.name.as_str())));
         Ok(v1::ListStoresResponse {
-            stores: shown.map(|store| show::store(&done.view.state, &environment, home, store)).collect(),
+            stores: shown.map(|store| views::store(&done.view.state, &environment, home, store)).collect(),
             index: done.index,
         })
     }
@@ -170,7 +170,7 @@ fn parse(message: &v1::PutStoreRequest) -> Result<(EnvironmentName, Store), Reje
         Err(_) => StoreKind::parse(&message.kind)?,
     };
     let mut options = message.options.clone();
-    if !message.endpoint.is_empty() && options.insert(show::ENDPOINT.to_owned(), message.endpoint.clone()).is_some() {
+    if !message.endpoint.is_empty() && options.insert(views::ENDPOINT.to_owned(), message.endpoint.clone()).is_some() {
         return Err(Rejection::invalid("the endpoint is given twice: as a field, and as an option"));
     }
     // The usual refusals would quote a pasted credential as a path, in the audit log too.

@@ -14,7 +14,7 @@ use node_domain::Answer;
 use node_domain::areas::stores::{CopyStep, CopyUpdate, Store, StoreCopy, StoresUpkeep, UpdateResult};
 use node_domain::ids::SecretPath;
 use node_domain::limits;
-use node_domain::quoting::without_tokens;
+use node_domain::redaction::without_tokens;
 use node_domain::sealed::Sealed;
 use std::sync::Arc;
 

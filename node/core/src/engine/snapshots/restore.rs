@@ -1,8 +1,8 @@
 //! Restores a node's state and databases from a snapshot: the newest usable one at startup, or one received from another node.
 
 use super::{Snapshots, is_damage};
+use crate::engine::applied_state::Standing;
 use crate::engine::materializer::Materializer;
-use crate::engine::standing::Standing;
 use crate::engine::stores::{Home, StagedValues};
 use crate::engine::values::Values;
 use node_domain::State;

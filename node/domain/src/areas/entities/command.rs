@@ -1,7 +1,7 @@
 //! What is asked of entities, and what happens to them.
 
 use super::entry::{About, EntityId, Entry};
-use super::named::NamedCommand;
+use super::native_command::NamedCommand;
 use crate::areas::{Described, Recorded};
 use crate::ids::{Accessor, PrincipalName};
 use crate::operation::Operation;

@@ -5,12 +5,14 @@
 
 mod command;
 mod entry;
-mod named;
+mod native_command;
 mod plans;
 mod state;
 
 pub use command::{Change, EntitiesCommand, EntitiesEvent, EntitiesUpkeep, GroupSync, Meeting};
 pub use entry::{About, Alias, Entity, EntityId, Entry, Group};
-pub use named::{Action, AliasRef, ENTITIES_FOLDER, EntitySettings, GROUPS_FOLDER, GroupSettings, NamedCommand, Provider};
+pub use native_command::{
+    Action, AliasRef, ENTITIES_FOLDER, EntitySettings, GROUPS_FOLDER, GroupSettings, NamedCommand, Provider,
+};
 pub use plans::AliasClash;
 pub use state::{Entities, Owned};

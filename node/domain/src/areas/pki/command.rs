@@ -1,7 +1,7 @@
 //! What is asked of certificate authorities.
 
 use super::authority::{Authority, CaKey, Certificate, Issuer};
-use super::draft::{Draft, SubjectPart, Wish};
+use super::certificate_spec::{Draft, SubjectPart, Wish};
 use super::event::FOLDER;
 use super::role::PkiRole;
 use crate::areas::Described;

@@ -7,8 +7,8 @@
 //! of revoked certificates says stands in the state; any node signs it.
 
 mod authority;
+mod certificate_spec;
 mod command;
-mod draft;
 mod event;
 mod key_kind;
 mod role;
@@ -16,8 +16,8 @@ mod state;
 mod usages;
 
 pub use authority::{Authority, CaKey, Certificate, Issuer, PkiTerms};
+pub use certificate_spec::{Draft, Rank, Subject, SubjectPart, Wish};
 pub use command::{Adding, Issuing, PkiAsk, PkiCommand, PkiTermsChange, PkiUpkeep, Signing, Unwanted};
-pub use draft::{Draft, Rank, Subject, SubjectPart, Wish};
 pub use event::{FOLDER, PkiEvent, PkiGone, PkiItem, PkiTarget};
 pub use key_kind::{KeyFamily, PkiKeyKind};
 pub use role::{NameRules, PkiRole};

@@ -1,6 +1,6 @@
 //! Which certificates can be asked for.
 
-use super::draft::{Subject, check_texts, is_host};
+use super::certificate_spec::{Subject, check_texts, is_host};
 use super::key_kind::PkiKeyKind;
 use super::usages::Usages;
 use crate::glob::fits;

@@ -2,7 +2,7 @@
 
 use super::authority::Authority;
 use super::certificate::CertificateWish;
-use super::place::Part;
+use super::paths::Part;
 use super::role::SshRole;
 use crate::areas::Described;
 use crate::ids::{Accessor, EnvironmentName, SecretPath, TokenHash};

@@ -2,8 +2,8 @@
 
 use super::authority::Authority;
 use super::certificate::Certificate;
-use super::password::LoginOnce;
-use super::place::Place;
+use super::otp::LoginOnce;
+use super::paths::Place;
 use super::role::SshRole;
 use crate::areas::Recorded;
 use crate::ids::{Accessor, EnvironmentName, Stamp};

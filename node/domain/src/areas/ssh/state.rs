@@ -3,8 +3,8 @@
 use super::authority::Authority;
 use super::command::{SshCommand, SshUpkeep};
 use super::event::SshEvent;
-use super::password::LoginOnce;
-use super::place::Place;
+use super::otp::LoginOnce;
+use super::paths::Place;
 use super::role::SshRole;
 use crate::areas::Area;
 use crate::areas::transit::KeyVersion;

@@ -2,16 +2,16 @@
 
 mod command;
 mod copy;
+mod environment;
 mod event;
-mod home;
 mod route;
 mod state;
 mod store;
 
 pub use command::{CopyUpdate, RouteAction, StoresCommand, StoresUpkeep, UpdateResult};
 pub use copy::{CopyState, Drift, DriftKind, Keep, NativeRotation, StoreCopy};
+pub use environment::{Freshness, Home, Progress};
 pub use event::{CopyStep, RouteStep, StoreStep, StoresEvent};
-pub use home::{Freshness, Home, Progress};
 pub use route::{Direction, OnDelete, OnDrift, ROUTES_FOLDER, Route, RouteStatus, Scan, route_path};
 pub use state::{Stores, StoresRow};
 pub use store::{Outage, STORES_FOLDER, Store, StoreKind, store_path, store_principal};

@@ -1,7 +1,7 @@
 //! What is asked about named keys.
 
-use super::deed::{Deed, KEYS};
 use super::key::{Brought, KeyVersion, Terms};
+use super::operation::{Deed, KEYS};
 use crate::areas::Described;
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::operation::Operation;

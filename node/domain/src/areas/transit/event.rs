@@ -1,7 +1,7 @@
 //! What happened to named keys, and what was done with them.
 
-use super::deed::Target;
 use super::key::{Brought, KeyVersion, Terms};
+use super::operation::Target;
 use crate::areas::Recorded;
 use crate::operation::Operation;
 use crate::record::What;

@@ -4,13 +4,13 @@
 //! what was encrypted or signed.
 
 mod command;
-mod deed;
 mod event;
 mod key;
+mod operation;
 mod state;
 
 pub use command::{Making, TermsChange, TransitCommand, TransitUpkeep};
-pub use deed::{Deed, KEYS, Target};
 pub use event::TransitEvent;
 pub use key::{Brought, KeyKind, KeyVersion, Terms, TransitKey};
+pub use operation::{Deed, KEYS, Target};
 pub use state::{Transit, TransitRow};

@@ -1,9 +1,9 @@
 //! All named keys, as the records have made them.
 
 use super::command::{TransitCommand, TransitUpkeep};
-use super::deed::Target;
 use super::event::TransitEvent;
 use super::key::{Brought, KeyVersion, Terms, TransitKey};
+use super::operation::Target;
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;

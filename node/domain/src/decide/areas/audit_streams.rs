@@ -11,7 +11,7 @@ use crate::ids::{IdentityName, Revision};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::quoting::holds_token;
+use crate::redaction::holds_token;
 use crate::rejection::Rejection;
 use crate::state::State;
 

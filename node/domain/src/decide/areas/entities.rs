@@ -7,7 +7,7 @@ mod external_groups;
 mod idle;
 mod issuers;
 mod logins;
-mod named;
+mod native_api;
 mod provider_logins;
 
 pub(in crate::decide) use provider_logins::AuthenticatedUser;
@@ -25,8 +25,8 @@ use crate::ids::{PolicyName, PrincipalName};
 use crate::limits;
 use crate::operation::{ENTITIES_LEVEL, Operation};
 use crate::policy::{Capability, ROOT};
-use crate::quoting::holds_token;
 use crate::record::Digest;
+use crate::redaction::holds_token;
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
@@ -43,7 +43,7 @@ pub(super) fn decide(desk: &Desk<'_>, command: &EntitiesCommand) -> Decided {
     match command {
         EntitiesCommand::Change { changes, .. } => change(desk, operation, &subject, changes),
         EntitiesCommand::Look { entry, .. } => look(desk, operation, &subject, *entry),
-        EntitiesCommand::Named(command) => named::decide(desk, command),
+        EntitiesCommand::Named(command) => native_api::decide(desk, command),
     }
 }
 

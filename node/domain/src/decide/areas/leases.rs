@@ -4,7 +4,7 @@ use crate::areas::AreaEvent;
 use crate::areas::leases::{
     Beginning, CredsRole, Lease, LeasesCommand, LeasesEvent, LeasesUpkeep, Phase, Which, path_of, path_under,
 };
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::decide::{Answer, Context, Decided, Desk, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
@@ -303,7 +303,7 @@ fn irrevocable(state: &State, lease: &Lease, why: &str) -> Option<Event> {
         lease.name, lease.beginning.user
     );
     let text = crate::guard::with_manual(&text, "operate/alerts.md#a-lease-does-not-end");
-    notice::alert(state, AlertKind::Lease, Severity::Critical, &format!("{environment}:{connection}"), text)
+    alerts::alert(state, AlertKind::Lease, Severity::Critical, &format!("{environment}:{connection}"), text)
 }
 
 impl State {

@@ -1,7 +1,7 @@
 //! What may be done with certificate authorities, by whom.
 
-mod issuing;
-mod naming;
+mod issue;
+mod issuer_names;
 
 use crate::areas::AreaEvent;
 use crate::areas::pki::{
@@ -67,7 +67,7 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
             check_room(desk.state, &on)?;
             if let Some(issuer) = &change.issuer {
                 // From now on this certificate signs for all roles that name none.
-                naming::check_not_denied(desk, &on, known.issuer_title(issuer))?;
+                issuer_names::check_not_denied(desk, &on, known.issuer_title(issuer))?;
             }
             let terms = changed(known, change, now)?;
             changes(on, vec![PkiItem::Terms(Arc::new(terms))], Vec::new())
@@ -75,7 +75,7 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
         PkiAsk::ChangeIssuer { issuer, name, revokes } => {
             let issuer = Issuer::clone(issuer_of(known, issuer)?);
             if let Some(name) = name {
-                naming::permit_renaming(desk, &on, known, (&issuer, name.as_str()))?;
+                issuer_names::permit_renaming(desk, &on, known, (&issuer, name.as_str()))?;
             }
             change_issuer(on, known, issuer, name.as_ref(), revokes.then_some(now))
         }
@@ -86,7 +86,7 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
                 Unwanted::Issuer(_) | Unwanted::Role(_) => false,
             };
             for issuer in known.issuers.values().filter(is_ended) {
-                naming::check_not_denied(desk, &on, known.issuer_title(issuer.id.as_str()))?;
+                issuer_names::check_not_denied(desk, &on, known.issuer_title(issuer.id.as_str()))?;
             }
             delete(on, known, unwanted, now)
         }
@@ -98,9 +98,9 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
         }
         PkiAsk::Issue(issuing) => {
             if !issuing.signing.is_by_role() {
-                naming::check_signer(desk, &on, known, (issuing.signing, issuing.issuer.as_str()))?;
+                issuer_names::check_signer(desk, &on, known, (issuing.signing, issuing.issuer.as_str()))?;
             }
-            issuing::issue(desk, on, known, issuing)
+            issue::issue(desk, on, known, issuing)
         }
         PkiAsk::Revoke { serial } => revoke(on, known, serial, now),
         PkiAsk::Tidy { older_than_ms } => tidy(on, known, *older_than_ms, desk.context),
@@ -167,7 +167,7 @@ fn add(desk: &Desk<'_>, on: PkiTarget, known: &Authority, how: Adding, (keys, is
     for issuer in issuers.iter().filter(|issuer| !known.issuers.contains_key(&issuer.id)) {
         check_der(&issuer.certificate)?;
         check_title(&issuer.name, known.issuer(&issuer.name))?;
-        naming::permit_name(desk, &on, known, &issuer.name)?;
+        issuer_names::permit_name(desk, &on, known, &issuer.name)?;
         new_issuers.push(issuer);
     }
     let most = limits::PKI_ISSUERS_MAX;
@@ -193,7 +193,7 @@ fn add(desk: &Desk<'_>, on: PkiTarget, known: &Authority, how: Adding, (keys, is
     }
     put.extend(new_issuers.into_iter().map(|issuer| PkiItem::Issuer(Arc::new(issuer.clone()))));
     let event = PkiEvent::Changed { on, put, gone: Vec::new() };
-    issuing::made(event, desk.seq(0))
+    issue::made(event, desk.seq(0))
 }
 
 /// Refuses a second certificate for a key if the caller may not have just anything signed by the first one.
@@ -310,7 +310,7 @@ fn rename_key(desk: &Desk<'_>, on: PkiTarget, known: &Authority, reference: &str
         return done(PkiEvent::Looked { on });
     }
     check_title(name, known.key(name))?;
-    naming::permit_renaming_key(desk, &on, name)?;
+    issuer_names::permit_renaming_key(desk, &on, name)?;
     let renamed = CaKey { name: name.to_owned(), ..CaKey::clone(key) };
     changes(on, vec![PkiItem::Key(Arc::new(renamed))], Vec::new())
 }
@@ -351,7 +351,7 @@ fn permit_signing(desk: &Desk<'_>, on: &PkiTarget, known: &Authority, issuer: &s
     let signing = Signing::Verbatim.place_by(known, None, issuer);
     let signing = PkiTarget::new(&on.environment, &on.authority, signing)?;
     desk.permit(Capability::Update, &on.environment, signing.subject)?;
-    naming::check_signer(desk, on, known, (Signing::Verbatim, issuer))
+    issuer_names::check_signer(desk, on, known, (Signing::Verbatim, issuer))
 }
 
 fn put_role(on: PkiTarget, known: &Authority, role: &PkiRole, now: Stamp) -> Decided {

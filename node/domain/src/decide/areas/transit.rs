@@ -1,6 +1,6 @@
 //! What may be done with named keys, by whom.
 
-mod importing;
+mod import;
 
 use crate::areas::AreaEvent;
 use crate::areas::transit::{
@@ -55,12 +55,12 @@ pub(super) fn decide(desk: &Desk<'_>, command: &TransitCommand) -> Decided {
         }
         TransitCommand::List { environment, prefix } => list(desk, environment, prefix),
         TransitCommand::Import { environment, key, terms, version, brought } => {
-            let on = importing::permit(desk, environment, key, Deed::Import)?;
-            importing::import(desk, on, terms, version, brought)
+            let on = import::permit(desk, environment, key, Deed::Import)?;
+            import::import(desk, on, terms, version, brought)
         }
         TransitCommand::ImportVersion { environment, key, version, is_public } => {
-            let on = importing::permit(desk, environment, key, Deed::ImportVersion)?;
-            importing::import_version(desk, on, version, *is_public)
+            let on = import::permit(desk, environment, key, Deed::ImportVersion)?;
+            import::import_version(desk, on, version, *is_public)
         }
     }
 }

@@ -18,7 +18,7 @@ pub(in crate::decide) use forwarding::Scope;
 
 use super::areas::break_glass;
 use super::areas::protection::{self, ReadBudget};
-use super::two_people::next_login;
+use super::two_person::next_login;
 use super::{Context, Desk};
 use crate::event::Event;
 use crate::identity::Wrapped;

@@ -1,8 +1,8 @@
 //! Which approvals of promotions, change requests and emergencies count: those of principals who could still give them.
 
-use super::notice;
+use super::alerts;
 use crate::decide::Desk;
-use crate::decide::two_people::next_login;
+use crate::decide::two_person::next_login;
 use crate::event::Event;
 use crate::guard::{AlertKind, Promotion, Severity};
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
@@ -64,7 +64,7 @@ impl Desk<'_> {
         };
         let asked_for_it = self.why_one_hand(makers).map(|why| format!("{asked} asked for {what}, {who} approved it, and {why}"));
         let told = asked_for_it.or_else(|| approved_by.iter().filter(|other| *other != who).find_map(approved_too))?;
-        notice::alert(
+        alerts::alert(
             self.state,
             kind,
             Severity::Warning,

@@ -1,16 +1,16 @@
 //! What a request about guard leads to.
 
+pub(crate) mod alerts;
 mod approvals;
+mod event_alerts;
+pub(crate) mod inspection;
 pub(super) mod isolation;
-pub(crate) mod looking;
-mod noteworthy;
-pub(crate) mod notice;
-mod promoting;
-mod ruling;
+mod promotions;
+mod value_rules;
 mod visibility;
 
 pub use approvals::Approvals;
-pub(super) use ruling::Incoming;
+pub(super) use value_rules::Incoming;
 
 use super::{Answer, Context, Decided, Desk};
 use crate::event::Event;
@@ -64,7 +64,7 @@ impl Desk<'_> {
         }
         // A test is an alert of its own each time: it is raised to see it arrive.
         let subject = format!("test {} by {}", self.seq(0).0, self.token.principal);
-        let raised = notice::alert(self.state, AlertKind::Test, severity, &subject, text);
+        let raised = alerts::alert(self.state, AlertKind::Test, severity, &subject, text);
         Ok((raised.into_iter().collect(), Answer::Done))
     }
 
@@ -92,7 +92,7 @@ impl Desk<'_> {
             let text = format!("{} allowed promotions to {environment} to be applied without any approval", self.token.principal);
             // The environment alone is no subject: of two alerts with one subject only the first text is told.
             let subject = format!("promotions to {environment}");
-            notice::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
+            alerts::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
         });
         let set = Event::Guard(GuardEvent::EnvironmentSet { environment, change });
         Ok((std::iter::once(set).chain(alone.flatten()).collect(), Answer::Done))
@@ -139,7 +139,7 @@ pub(crate) fn upkeep(state: &State, _context: &Context, command: &GuardUpkeep) -
             GuardEvent::AlertAttempted { alert: *alert, sink: sink.clone(), error }
         }
         GuardUpkeep::Raise { kind, severity, subject, text } => {
-            let raised = notice::alert(state, *kind, *severity, subject, text.as_str());
+            let raised = alerts::alert(state, *kind, *severity, subject, text.as_str());
             let counted_out = || Rejection::Limit(format!("repeats of an alert about {subject} are no longer counted"));
             return Ok((vec![raised.ok_or_else(counted_out)?], Answer::Done));
         }

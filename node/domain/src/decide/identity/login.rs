@@ -1,7 +1,7 @@
 //! Logging in: requests that come without a token and lead to one.
 
-use super::notes::noted;
 use super::providers::apply_statement;
+use super::token_attributes::noted;
 use super::vault_settings::{limited, settled};
 use crate::decide::areas::people;
 use crate::decide::{Answer, Context, Decided};
@@ -40,12 +40,12 @@ pub(super) type Passed = (IdentityEvent, Token);
 fn judge(state: &State, context: &Context, command: &LoginCommand) -> Option<Result<Passed, NotYet>> {
     Some(match command {
         LoginCommand::Password(login) => super::password::judge(state, context, login),
-        LoginCommand::Machine(login) => super::machines::judge(state, context, login).map_err(NotYet::Failed),
+        LoginCommand::Machine(login) => super::approle::judge(state, context, login).map_err(NotYet::Failed),
         LoginCommand::Certificate(login) => super::certificates::judge(state, context, login).map_err(NotYet::Failed),
-        LoginCommand::Jwt(login) => super::issuers::judge(state, context, login),
-        LoginCommand::Directory(login) => super::directories::judge(state, context, login),
+        LoginCommand::Jwt(login) => super::jwt::judge(state, context, login),
+        LoginCommand::Directory(login) => super::ldap::judge(state, context, login),
         LoginCommand::JwtRefused { issuer, version, cause } | LoginCommand::DirectoryRefused { issuer, version, cause, .. } => {
-            Err(super::issuers::refuse(state, issuer, *version, *cause))
+            Err(super::jwt::refuse(state, issuer, *version, *cause))
         }
         LoginCommand::Unwrap { .. }
         | LoginCommand::LookupWrapped { .. }
@@ -79,7 +79,7 @@ pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -
                     checked => checked?,
                 };
                 let noted_token = match login {
-                    LoginCommand::Directory(login) => super::directories::settled(login, token),
+                    LoginCommand::Directory(login) => super::ldap::settled(login, token),
                     _ => (settled(state, token), None),
                 };
                 let (token, note) = limited(state, context.address, noted_token)?;

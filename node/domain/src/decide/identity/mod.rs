@@ -1,17 +1,17 @@
 //! What a request about identities leads to.
 
+mod approle;
 mod certificates;
 mod cubbyhole;
-mod directories;
 mod grants;
 mod invitations;
-mod issuers;
+mod jwt;
+mod ldap;
 pub(crate) mod login;
-mod machines;
-mod notes;
 mod password;
 mod providers;
 mod role_updates;
+mod token_attributes;
 mod tokens;
 mod users;
 mod vault_settings;

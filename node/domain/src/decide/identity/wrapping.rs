@@ -1,7 +1,7 @@
 //! Wrapping: something handed over to whoever has a token that opens it, once.
 
 use crate::decide::disclosure::{Gate, Recipient};
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
@@ -165,5 +165,5 @@ pub(super) fn intercepted(state: &State, context: &Context, hash: &TokenHash) ->
     );
     // By who wrapped it: whoever wraps without end, to have it asked for again, has one alert that counts up.
     let subject = format!("wrapped by {}", wrapped.created_by);
-    notice::alert(state, AlertKind::UnwrapTwice, Severity::Critical, &subject, text)
+    alerts::alert(state, AlertKind::UnwrapTwice, Severity::Critical, &subject, text)
 }

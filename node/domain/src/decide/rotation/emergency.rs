@@ -2,7 +2,7 @@
 //! service.
 
 use super::done;
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::decide::{Answer, Decided, Desk, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, EnvironmentChange, Severity};
@@ -31,7 +31,7 @@ impl Desk<'_> {
             let who = &self.token.principal;
             let text = format!("{who} allowed emergency rotations in {environment} without a second person's approval");
             let subject = format!("emergencies in {environment}");
-            notice::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
+            alerts::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
         });
         let set = Event::Rotation(RotationEvent::ApprovalsSet { environment, approvals });
         Ok((std::iter::once(set).chain(alone.flatten()).collect(), Answer::Done))
@@ -75,7 +75,7 @@ impl Desk<'_> {
             quantity::count(emergency.paths.len(), "secret", "secrets")
         );
         let subject = format!("emergency {id} in {environment}");
-        let alert = notice::alert(self.state, AlertKind::Rotation, Severity::Critical, &subject, text);
+        let alert = alerts::alert(self.state, AlertKind::Rotation, Severity::Critical, &subject, text);
         let asked = RotationEvent::EmergencyAsked { environment: environment.clone(), emergency: Box::new(emergency) };
         // The last approval records which secrets are to change. Now only refusals are recorded.
         let refused = events.into_iter().filter(|event| matches!(event, Event::Refused { .. }));
@@ -148,7 +148,7 @@ impl Desk<'_> {
     pub(super) fn tell_of_emergency(&self, environment: &EnvironmentName, versions: &[u64], reason: &str) -> Option<Event> {
         let secrets = quantity::count(versions.iter().filter(|version| **version > 0).count(), "secret", "secrets");
         let text = format!("{} started an emergency rotation of {secrets} in {environment}: {reason}", self.token.principal);
-        notice::alert(self.state, AlertKind::Rotation, Severity::Critical, &format!("emergency in {environment}"), text)
+        alerts::alert(self.state, AlertKind::Rotation, Severity::Critical, &format!("emergency in {environment}"), text)
     }
 
     pub(super) fn reject_emergency(&self, environment: EnvironmentName, id: u64, reason: String) -> Decided {

@@ -4,14 +4,14 @@ pub(super) mod copies;
 pub(super) mod custody;
 mod detachment;
 mod emergency;
-mod entry;
 mod generated;
-mod issuing;
-mod moving;
-mod upkeep;
+mod key_issuers;
+mod moves;
+mod system_command;
+mod target_access;
 mod visibility;
 
-pub(super) use upkeep::upkeep;
+pub(super) use system_command::upkeep;
 
 use super::{Answer, Decided, Desk};
 use crate::decide::quota;
@@ -20,7 +20,7 @@ use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
 use crate::limits;
 use crate::operation::{KEEPING_LEVEL, Operation};
 use crate::policy::Capability;
-use crate::quoting::holds_token;
+use crate::redaction::holds_token;
 use crate::rejection::Rejection;
 use crate::rotation::{Connection, Outside, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target};
 use crate::secret::{About, Secret};
@@ -160,7 +160,7 @@ impl Desk<'_> {
         let known = one.and_then(|path| self.state.environment(&environment).ok()?.secret(path).ok());
         schedule.check(known.map(|secret| secret.about.kind))?;
         if let Some(outside) = &schedule.outside {
-            issuing::check_schedule(&schedule, self.permit_entry(&environment, &outside.connection)?)?;
+            key_issuers::check_schedule(&schedule, self.permit_entry(&environment, &outside.connection)?)?;
         }
         self.permit_changing(&environment, &schedule.target, schedule.outside.is_some())?;
         if let Some(authority) = &schedule.generator.authority {

@@ -1,8 +1,8 @@
 //! What all records so far amount to, as far as identities go.
 
-mod pieces;
+mod snapshot;
 
-pub use pieces::IdentityPiece;
+pub use snapshot::IdentityPiece;
 
 use super::cubbyhole::{Cubbyholes, Kept};
 use super::rows::{certificate_principals, jwt_principals};

@@ -2,11 +2,11 @@
 
 mod fold;
 mod history;
-mod place;
+mod location;
 mod revocations;
 mod view;
 
-pub use place::ValuePlace;
+pub use location::ValuePlace;
 pub use view::{Exposed, ExposureView, Standing};
 
 use super::State;

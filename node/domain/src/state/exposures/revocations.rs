@@ -1,6 +1,6 @@
 //! Which replaced credentials a rotation target may still accept, and which it has revoked.
 
-use super::place::ValuePlace;
+use super::location::ValuePlace;
 use crate::areas::exposures::{Revocation, ValueId};
 use crate::ids::{EnvironmentName, SecretId};
 use crate::operation::CREDENTIALS_LEVEL;

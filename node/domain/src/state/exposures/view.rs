@@ -3,7 +3,7 @@
 //! An exposure applies to every secret with the same credential. A writer could use that to confirm a guess, so what a caller wrote is
 //! compared only with secrets that they may read. `governance` on the system lifts that, as it does for the report of reused values.
 
-use super::place::ValuePlace;
+use super::location::ValuePlace;
 use crate::areas::exposures::{Exposure, ExposureCause, Revocation, SignOff, ValueId};
 use crate::ids::{EnvironmentName, PrincipalName};
 use crate::operation::CREDENTIALS_LEVEL;

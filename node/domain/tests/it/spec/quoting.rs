@@ -1,7 +1,7 @@
 //! What a record quotes of what somebody typed: not much of it, and no token.
 
 use super::*;
-use node_domain::quoting::{holds_token, without_tokens};
+use node_domain::redaction::{holds_token, without_tokens};
 use node_domain::{Event, Rejection, limits};
 
 /// As the door makes them: a prefix, and 64 digits.

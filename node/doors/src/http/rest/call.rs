@@ -1,6 +1,6 @@
 //! Calls of the node's own services with messages that are known by their description alone.
 
-use crate::inside::Asker;
+use crate::in_process::Asker;
 use axum::body::Bytes;
 use axum::http::HeaderMap;
 use axum::http::uri::PathAndQuery;

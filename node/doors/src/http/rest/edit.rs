@@ -3,8 +3,8 @@
 //! They are not headers, because a node of an older release would ignore those and apply a dry run.
 
 use super::call::{Answered, Call};
-use super::{Refused, contract, writing};
-use crate::inside::Asker;
+use super::{Refused, descriptors, to_json};
+use crate::in_process::Asker;
 use prost::Message;
 use prost_reflect::{DynamicMessage, Value};
 use proto::edits::ObjectMethods;
@@ -63,7 +63,7 @@ pub(super) async fn ask(
         return Ok((call.ask(asker, message).await?, None));
     }
     let unfit = |error: prost::DecodeError| Status::internal(error.to_string());
-    let apply = Call::new(contract::method("Edits.Apply").expect("the contract has this method"));
+    let apply = Call::new(descriptors::method("Edits.Apply").expect("the contract has this method"));
     let method = format!("{}.{}", call.method.parent_service().name(), call.method.name());
     let mut request = DynamicMessage::new(apply.method.input());
     request.transcode_from(&v1::ApplyEditRequest { method, payload: message.encode_to_vec().into(), options }).map_err(unfit)?;
@@ -71,7 +71,7 @@ pub(super) async fn ask(
     let payload = response.get_field_by_name("payload").as_deref().and_then(Value::as_bytes).cloned().unwrap_or_default();
     let report = response.get_field_by_name("report").as_deref().and_then(Value::as_message).map(|report| {
         let mut json = Vec::new();
-        writing::message(report, &mut json);
+        to_json::message(report, &mut json);
         json
     });
     Ok(((DynamicMessage::decode(call.method.output(), payload).map_err(unfit)?, warnings), report))

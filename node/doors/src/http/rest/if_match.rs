@@ -6,7 +6,7 @@ use super::call::Call;
 use super::edit::{self, Reported};
 use super::warnings::subject;
 use crate::http::body::Refused;
-use crate::inside::Asker;
+use crate::in_process::Asker;
 use node_core::status::REASON;
 use node_services::request::TRIES;
 use prost_reflect::{DynamicMessage, Value};
@@ -105,7 +105,7 @@ impl IfMatch {
 /// The same bytes for equal messages, whatever the order of their maps.
 fn canonical(message: &DynamicMessage) -> Vec<u8> {
     let mut text = Vec::new();
-    super::writing::message(message, &mut text);
+    super::to_json::message(message, &mut text);
     let Ok(mut document) = serde_json::from_slice::<serde_json::Value>(&text) else { return text };
     document.sort_all_objects();
     document.to_string().into_bytes()

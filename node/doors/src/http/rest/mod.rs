@@ -2,21 +2,21 @@
 
 pub(crate) mod call;
 mod edit;
-mod form;
+mod endpoints;
+pub(crate) mod from_json;
 pub mod fuzzing;
 mod if_match;
+mod json_mapping;
 mod openapi;
-mod parts;
-pub(crate) mod reading;
+mod preconditions;
+mod raw_json;
 mod stream;
-mod table;
-mod versions;
+mod to_json;
 pub(crate) mod warnings;
-mod writing;
 
 use super::body::{self, ANSWER_BYTES_USUAL, Refused};
-use crate::inside::{Asker, Inside, id_as_header};
-use crate::{contract, limits};
+use crate::in_process::{Asker, Inside, id_as_header};
+use crate::{descriptors, limits};
 use axum::Router;
 use axum::extract::{FromRequestParts, RawPathParams, Request};
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, TRANSFER_ENCODING};
@@ -25,6 +25,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, get, on};
 use call::Call;
+use endpoints::{Body, OPERATIONS, Operation};
 use node_core::status::OUTCOME;
 use node_services::request::json_limits::JsonLimits;
 use prost_reflect::{DynamicMessage, ReflectMessage, Value};
@@ -32,7 +33,6 @@ use proto_text::{decode, has_mark};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use stream::Framing;
-use table::{Body, OPERATIONS, Operation};
 use tonic::Status;
 use uuid::Uuid;
 
@@ -48,7 +48,7 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// The operations, each with its call.
 static CALLS: LazyLock<Vec<(&'static Operation, Call)>> = LazyLock::new(|| {
     let call = |operation: &'static Operation| {
-        let method = contract::method(operation.call).expect("a test holds the table against the contract");
+        let method = descriptors::method(operation.call).expect("a test holds the table against the contract");
         (operation, Call::new(method))
     };
     OPERATIONS.iter().map(call).collect()
@@ -61,7 +61,7 @@ pub(super) fn running(inside: Inside) -> Router {
 
 /// What a node answers in every phase of its seal.
 pub(super) fn sealed(inside: Inside) -> Router {
-    routes(inside, |operation| operation.path.starts_with(table::SEAL))
+    routes(inside, |operation| operation.path.starts_with(endpoints::SEAL))
 }
 
 fn routes(inside: Inside, is_served: impl Fn(&Operation) -> bool) -> Router {
@@ -122,7 +122,7 @@ async fn answer(
         .map_err(Refused::invalid)?;
     }
     read_parameters(operation, &mut parts, &mut message).await?;
-    let condition = versions::expect(&operation.method, &parts.headers, &mut message)?;
+    let condition = preconditions::expect(&operation.method, &parts.headers, &mut message)?;
     stream::go_on(&parts.headers, &mut message)?;
     if call.method.is_server_streaming() {
         return Ok(stream::answer(call.open(asker, message).await?, Framing::wanted(&parts.headers)));
@@ -130,7 +130,7 @@ async fn answer(
     let written = (operation.method != Method::GET).then(|| warnings::subject(&message));
     let options = edit::options(operation.call, parts.uri.query().unwrap_or_default())?;
     let answer = match &condition {
-        versions::Condition::OfChangeAmong(wanted) => {
+        preconditions::Condition::OfChangeAmong(wanted) => {
             wanted.send(call, asker, message, options, parts.headers.contains_key(IDEMPOTENCY_KEY)).await
         }
         _ => edit::ask(call, asker, message, options).await,
@@ -155,7 +155,7 @@ fn json(message: &mut DynamicMessage, warnings: Vec<String>, report: Option<Vec<
     let mut text = Vec::with_capacity(ANSWER_BYTES_USUAL);
     warnings::write(message, warnings, &mut text);
     if let Some(report) = report {
-        writing::add_member("edit", &report, &mut text);
+        to_json::add_member("edit", &report, &mut text);
     }
     text.push(b'\n');
     let mut answer = Response::new(text.into());
@@ -187,7 +187,7 @@ fn of_body<'a>(operation: &Operation, message: &'a mut DynamicMessage) -> &'a mu
 
 fn read_body(operation: &Operation, text: &str, mut message: DynamicMessage) -> Result<DynamicMessage, String> {
     let text = if text.trim().is_empty() { "{}" } else { text };
-    reading::document(text, of_body(operation, &mut message))?;
+    from_json::document(text, of_body(operation, &mut message))?;
     Ok(message)
 }
 
@@ -199,7 +199,7 @@ async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut
         let of = if is_outside { &mut *message } else { of_body(operation, message) };
         read_name(of, name, text).map_err(Refused::invalid)?;
     }
-    if operation.path.starts_with(table::OWN_TOKEN) && message.has_field_by_name("accessor") {
+    if operation.path.starts_with(endpoints::OWN_TOKEN) && message.has_field_by_name("accessor") {
         return Err(Refused::invalid("accessor: the URL path already identifies the token"));
     }
     let mut seen = BTreeSet::new();
@@ -210,14 +210,14 @@ async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut
     for (name, text) in
         url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| !edit::is_parameter(operation.call, name))
     {
-        let is_single = message.descriptor().fields().any(|field| form::name(&field) == name && !field.is_list());
+        let is_single = message.descriptor().fields().any(|field| json_mapping::name(&field) == name && !field.is_list());
         if operation.body != Body::None {
             return Err(Refused::invalid(format!("{name:?} must be sent in the request body")));
         }
         if operation.settles(&name) || is_single && !seen.insert(name.to_string()) {
             return Err(Refused::invalid(format!("{name}: it is already given in the URL path")));
         }
-        reading::parameter(message, &name, &text).map_err(Refused::invalid)?;
+        from_json::parameter(message, &name, &text).map_err(Refused::invalid)?;
     }
     Ok(())
 }
@@ -225,7 +225,7 @@ async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut
 /// A name of the address. A body that was read somewhere and comes back has it, too: then it is the same.
 fn read_name(message: &mut DynamicMessage, name: &str, text: &str) -> Result<(), String> {
     let of_body = message.take_field_by_name(name);
-    reading::parameter(message, name, text)?;
+    from_json::parameter(message, name, text)?;
     match of_body {
         Some(other) if message.get_field_by_name(name).as_deref() != Some(&other) => {
             Err(format!("{name} is {text:?} in the URL, but has a different value in the body"))
@@ -248,7 +248,7 @@ mod tests {
         let (operation, call) = operation(call);
         let message = read_body(operation, body, DynamicMessage::new(call.method.input()))?;
         let mut text = Vec::new();
-        writing::message(&message, &mut text);
+        to_json::message(&message, &mut text);
         Ok(serde_json::from_slice(&text).unwrap())
     }
 
@@ -301,26 +301,26 @@ mod tests {
         let (_, call) = operation("Secrets.Search");
         let mut message = DynamicMessage::new(call.method.input());
         for (name, text) in [("tags", "a"), ("tags", "b"), ("custom[team]", "payments"), ("limit", "10")] {
-            reading::parameter(&mut message, name, text).unwrap();
+            from_json::parameter(&mut message, name, text).unwrap();
         }
         let mut text = Vec::new();
-        writing::message(&message, &mut text);
+        to_json::message(&message, &mut text);
         let read: serde_json::Value = serde_json::from_slice(&text).unwrap();
         assert_eq!(
             (&read["tags"], &read["custom"], &read["limit"]),
             (&json!(["a", "b"]), &json!({ "team": "payments" }), &json!(10))
         );
-        assert!(reading::parameter(&mut message, "limit", "many").unwrap_err().starts_with("limit: expected a whole number"));
+        assert!(from_json::parameter(&mut message, "limit", "many").unwrap_err().starts_with("limit: expected a whole number"));
     }
 
     #[test]
     fn times_are_told_as_people_read_them() {
         let (_, call) = operation("Audit.Query");
         let mut message = DynamicMessage::new(call.method.input());
-        reading::parameter(&mut message, "from", "2026-12-19T22:00:00Z").unwrap();
+        from_json::parameter(&mut message, "from", "2026-12-19T22:00:00Z").unwrap();
         assert_eq!(message.get_field_by_name("from_ms").unwrap().as_u64(), Some(1_797_717_600_000));
         let mut text = Vec::new();
-        writing::message(&message, &mut text);
+        to_json::message(&message, &mut text);
         let read: serde_json::Value = serde_json::from_slice(&text).unwrap();
         assert_eq!((&read["from"], read.get("to")), (&json!("2026-12-19T22:00:00Z"), None));
     }

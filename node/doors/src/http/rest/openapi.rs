@@ -1,8 +1,8 @@
 //! The description of the API for programs: OpenAPI 3.1, from the table and the contract with its comments.
 
-use super::form::{self, BOXES, BYTES, FIELDS, Form, REFUSAL, VALUE};
-use super::table::{Body, OWN_TOKEN, Operation};
-use super::{BASE, CALLS, contract, stream, warnings};
+use super::endpoints::{Body, OWN_TOKEN, Operation};
+use super::json_mapping::{self, BOXES, BYTES, FIELDS, Form, REFUSAL, VALUE};
+use super::{BASE, CALLS, descriptors, stream, warnings};
 use axum::body::Bytes;
 use axum::http::Method;
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor};
@@ -23,7 +23,7 @@ fn description() -> Value {
         let entry = paths.entry(path).or_insert_with(|| json!({}));
         entry[operation.method.as_str().to_lowercase()] = described(operation, &call.method);
     }
-    let messages = contract::messages().map(|message| (message.name().to_owned(), schema(&message)));
+    let messages = descriptors::messages().map(|message| (message.name().to_owned(), schema(&message)));
     let schemas = messages.chain(CALLS.iter().filter_map(|(operation, call)| body(operation, &call.method)));
     json!({
         "openapi": "3.1.0",
@@ -64,7 +64,7 @@ fn id(operation: &Operation, method: &MethodDescriptor) -> String {
 fn described(operation: &Operation, method: &MethodDescriptor) -> Value {
     let service = method.parent_service().name().to_owned();
     let file = method.parent_file();
-    let said = contract::comment(file.name(), method.path()).unwrap_or_default();
+    let said = descriptors::comment(file.name(), method.path()).unwrap_or_default();
     let mut described = json!({
         "operationId": id(operation, method),
         "tags": [service],
@@ -117,13 +117,13 @@ fn content(method: &MethodDescriptor) -> Value {
 fn parameters(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
     let of_path = operation.names().map(|name| {
         let field = input.get_field_by_name(name);
-        let schema = field.map_or_else(|| json!({ "type": "string" }), |field| one(&field.kind(), form::form(&field)));
+        let schema = field.map_or_else(|| json!({ "type": "string" }), |field| one(&field.kind(), json_mapping::form(&field)));
         json!({ "name": name, "in": "path", "required": true, "schema": schema })
     });
     let behind = input.fields().filter(|field| operation.body == Body::None && !operation.settles(field.name()));
     let behind = behind.map(|field| {
         let style = if field.is_map() { "deepObject" } else { "form" };
-        json!({ "name": form::name(&field), "in": "query", "style": style, "explode": true, "schema": of(&field) })
+        json!({ "name": json_mapping::name(&field), "in": "query", "style": style, "explode": true, "schema": of(&field) })
     });
     of_path.chain(behind).chain(super::edit::described(operation.call)).chain(headers(operation, input)).collect()
 }
@@ -173,7 +173,7 @@ fn schema(message: &MessageDescriptor) -> Value {
         name if BOXES.contains(&name) => message.fields().next().map_or_else(|| json!({}), |only| of(&only)),
         _ => {
             let mut properties: Map<String, Value> =
-                message.fields().map(|field| (form::name(&field).to_owned(), of(&field))).collect();
+                message.fields().map(|field| (json_mapping::name(&field).to_owned(), of(&field))).collect();
             if warnings::is_added_to(message) {
                 let said = "In the response to a write: what it may not do as intended. Absent if there are no warnings.";
                 properties.insert(
@@ -182,7 +182,7 @@ fn schema(message: &MessageDescriptor) -> Value {
                 );
             }
             let file = message.parent_file();
-            let said = contract::comment(file.name(), message.path()).unwrap_or_default();
+            let said = descriptors::comment(file.name(), message.path()).unwrap_or_default();
             let mut schema =
                 json!({ "type": "object", "description": said, "properties": properties, "additionalProperties": false });
             let excluded = exclusions(message);
@@ -198,7 +198,7 @@ fn schema(message: &MessageDescriptor) -> Value {
 fn exclusions(message: &MessageDescriptor) -> Vec<Value> {
     let mut pairs = Vec::new();
     for choice in message.oneofs() {
-        let names: Vec<String> = choice.fields().map(|field| form::name(&field).to_owned()).collect();
+        let names: Vec<String> = choice.fields().map(|field| json_mapping::name(&field).to_owned()).collect();
         for (at, one) in names.iter().enumerate() {
             pairs.extend(names[at + 1..].iter().map(|other| json!({ "required": [one, other] })));
         }
@@ -208,16 +208,16 @@ fn exclusions(message: &MessageDescriptor) -> Vec<Value> {
 
 /// A field, with what is said of it.
 fn of(field: &FieldDescriptor) -> Value {
-    let single = one(&field.kind(), form::form(field));
+    let single = one(&field.kind(), json_mapping::form(field));
     let mut schema = match field.kind() {
         Kind::Message(entry) if field.is_map() => {
-            json!({ "type": "object", "additionalProperties": one(&entry.map_entry_value_field().kind(), form::form(field)) })
+            json!({ "type": "object", "additionalProperties": one(&entry.map_entry_value_field().kind(), json_mapping::form(field)) })
         }
         _ if field.is_list() => json!({ "type": "array", "items": single }),
         _ => single,
     };
     let file = field.parent_file();
-    if let Some(said) = contract::comment(file.name(), field.path()) {
+    if let Some(said) = descriptors::comment(file.name(), field.path()) {
         schema["description"] = said.into();
     }
     schema
@@ -238,8 +238,8 @@ fn one(kind: &Kind, form: Form) -> Value {
         (Kind::Int32, _) => json!({ "type": "integer", "format": "int32" }),
         (Kind::Double, _) => json!({ "type": "number" }),
         (Kind::Enum(of), _) => {
-            let prefix = form::enum_prefix(of);
-            let words: Vec<String> = of.values().map(|value| form::enum_word(&prefix, value.name())).collect();
+            let prefix = json_mapping::enum_prefix(of);
+            let words: Vec<String> = of.values().map(|value| json_mapping::enum_word(&prefix, value.name())).collect();
             json!({ "type": "string", "enum": words })
         }
         _ => json!({ "type": "string" }),

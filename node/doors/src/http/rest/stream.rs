@@ -1,6 +1,6 @@
 //! Answers that go on: a line of JSON for each message, or server-sent events for callers who ask for those.
 
-use super::writing;
+use super::to_json;
 use crate::http::body::Refused;
 use axum::body::{Body, Bytes};
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
@@ -40,7 +40,7 @@ impl Framing {
             }
             frame.extend(b"data: ");
         }
-        writing::message(message, &mut frame);
+        to_json::message(message, &mut frame);
         frame.extend(self.end());
         frame
     }

@@ -1,6 +1,6 @@
 //! The member `warnings` in the response to a write: every warning as a sentence, wherever gRPC has it.
 
-use super::{CALLS, writing};
+use super::{CALLS, to_json};
 use axum::http::Method;
 use prost_reflect::{DynamicMessage, MessageDescriptor, ReflectMessage, Value};
 use proto::v1;
@@ -55,8 +55,8 @@ pub(super) fn write(response: &mut DynamicMessage, mut warnings: Vec<String>, ou
     {
         own.extend(warnings.drain(..).map(Value::String));
     }
-    writing::message(response, out);
+    to_json::message(response, out);
     if !warnings.is_empty() {
-        writing::add_member(MEMBER, serde_json::Value::from(warnings).to_string().as_bytes(), out);
+        to_json::add_member(MEMBER, serde_json::Value::from(warnings).to_string().as_bytes(), out);
     }
 }

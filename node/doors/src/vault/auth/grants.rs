@@ -2,8 +2,8 @@
 
 use super::ROOT;
 use super::lifetimes::Lifetimes;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
+use crate::vault::reply::{Answer, Refusal};
 use node_domain::identity::Grants;
 use node_services::api::identity;
 use proto::v1;

@@ -3,10 +3,10 @@
 //! Its grants have the values that apply, which a period, the maximum or the limit of 32 days may have changed. The written ones are read
 //! back, and are the basis of the next change.
 
-use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
-use crate::vault::shelf::{Entry, put};
+use crate::vault::reply::Refusal;
+use crate::vault::settings_store::{Entry, put};
 use node_domain::state::AuthMount;
 use proto::v1;
 use serde_json::Value;
@@ -35,7 +35,7 @@ impl Lifetimes {
             return Lifetimes { ttl_ms, max_ms };
         }
         if settings.contains_key(USER_PERIOD) {
-            let [ttl_ms, max_ms] = LEGACY.map(|name| crate::vault::shelf::number(settings, name).saturating_mul(1000));
+            let [ttl_ms, max_ms] = LEGACY.map(|name| crate::vault::settings_store::number(settings, name).saturating_mul(1000));
             return Lifetimes { ttl_ms, max_ms };
         }
         let if_set = |ms: u64| if ms == LONGEST_MS { 0 } else { ms };

@@ -1,9 +1,9 @@
 //! `auth/`: tokens, and ways to log in, on the identities that Holdfast has.
 
 mod approle;
-mod elsewhere;
+mod entities;
+mod external;
 mod grants;
-mod known;
 mod lifetimes;
 mod network_spelling;
 mod role_updates;
@@ -17,12 +17,12 @@ pub(super) use token_roles::SHELF as TOKEN_ROLES;
 pub(super) use tokens::{find, path_of, revoke};
 
 use super::Vault;
-use super::answer::{Answer, Envelope, Refusal};
 use super::call::Call;
 use super::paths::name_at;
-use super::shelf::{Entry, entry};
+use super::reply::{Answer, Envelope, Refusal};
+use super::settings_store::{Entry, entry};
 use super::times::seconds_between;
-use known::Holder;
+use entities::Holder;
 use node_domain::identity::{TokenNote, machine_principal, token_principal, user_principal};
 use node_domain::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
 use node_domain::limits;
@@ -183,7 +183,7 @@ impl<'a> Mount<'a> {
         let entry = || match self.kind {
             "approle" => vault.shelved(approle::ROLES, &self.identity(stored)),
             "userpass" => vault.shelved(userpass::KEPT, &self.identity(stored)),
-            _ => vault.shelved(elsewhere::ROLES, &format!("{}/{stored}", self.path)),
+            _ => vault.shelved(external::ROLES, &format!("{}/{stored}", self.path)),
         };
         let written = is_hashed(stored).then(entry).flatten().and_then(|mut entry| entry.remove(NAME));
         written.filter(|name| self.hashed(name) == stored).unwrap_or_else(|| stored.to_owned())
@@ -229,7 +229,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         "token" => return tokens::answer(vault, call, rest).await,
         "approle" => approle::answer(vault, call, &mount, rest).await,
         "userpass" => userpass::answer(vault, call, &mount, rest).await,
-        _ => elsewhere::answer(vault, call, &mount, rest).await,
+        _ => external::answer(vault, call, &mount, rest).await,
     }?;
     // The `ttl` of a secret id is not that of a token.
     if let Some(about) = logins.get(mount.path).filter(|_| !rest.ends_with("secret-id")) {
@@ -250,7 +250,7 @@ pub(super) fn is_missing(vault: &Vault, call: &Call, rest: &str) -> bool {
         ("token", "roles") => token_roles::Role::own(vault, call, name).is_none(),
         ("approle", "role") => identity().is_none_or(|name| view.state.identity().machine(&name).is_none()),
         ("userpass", "users") => identity().is_none_or(|name| view.state.identity().user(&name).is_none()),
-        ("jwt" | "kubernetes" | AWS | OIDC, "role") => !elsewhere::has_role(vault, &mount, name),
+        ("jwt" | "kubernetes" | AWS | OIDC, "role") => !external::has_role(vault, &mount, name),
         _ => false,
     }
 }
@@ -267,14 +267,14 @@ pub(super) fn principals_of(vault: &Vault, kind: &str, path: &str, name: &str) -
         "userpass" => user_of(vault, &mount, name).iter().map(user_principal).collect(),
         "token" => token_principal(&name.to_lowercase()).into_iter().collect(),
         "approle" => approle::machine_called(vault, name).iter().map(|machine| machine_principal(&machine.name)).collect(),
-        LDAP => elsewhere::principal_of(vault, &mount, name).into_iter().collect(),
-        _ => elsewhere::principals_of(vault, &mount, name).into_iter().take(limits::ALIAS_PRINCIPALS_MAX).collect(),
+        LDAP => external::principal_of(vault, &mount, name).into_iter().collect(),
+        _ => external::principals_of(vault, &mount, name).into_iter().take(limits::ALIAS_PRINCIPALS_MAX).collect(),
     }
 }
 
 /// What whoever writes an alias at a mount has to know of its roles.
 pub(super) fn warning_for_alias(vault: &Vault, kind: &str, path: &str) -> Option<String> {
-    elsewhere::warning_for_alias(vault, &Mount { kind, path })
+    external::warning_for_alias(vault, &Mount { kind, path })
 }
 
 /// The user whom an alias with this name is about. Case makes no difference there, unless two users differ in nothing else.
@@ -299,7 +299,7 @@ pub(super) async fn remove_all(vault: &Vault, call: &Call, path: &str) -> Result
         "userpass" if path == "userpass" => Ok(()),
         "approle" => approle::remove_all(vault, call, &mount).await,
         "userpass" => userpass::remove_all(vault, call, &mount).await,
-        _ => elsewhere::remove_all(vault, call, &mount).await,
+        _ => external::remove_all(vault, call, &mount).await,
     }
 }
 

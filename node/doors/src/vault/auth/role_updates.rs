@@ -1,8 +1,8 @@
 //! Changes of users and roles. As in Vault, they do not revoke the tokens of earlier logins.
 
 use crate::vault::Vault;
-use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
+use crate::vault::reply::Refusal;
 use node_domain::identity::{IdentityCommand, RoleUpdate};
 use node_domain::operation::{ACL_LEVEL, Operation};
 use node_domain::{Command, Rejection};

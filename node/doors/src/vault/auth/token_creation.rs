@@ -1,23 +1,23 @@
 //! `auth/token/create`: new tokens, made by the holder of another.
 
+use super::entities::{Holder, meet_as};
 use super::grants::named_policies;
-use super::known::{Holder, meet_as};
 use super::token_roles::Role;
 use super::{DEFAULT, Mount, ROOT, await_policies, granted};
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
-use crate::vault::shelf::{Entry, HOME, number};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{Entry, HOME, number};
 use crate::vault::sys::policies::is_inside;
 use axum::http::StatusCode;
-use node_core::engine::sealing::{TOKEN_PREFIX, new_token};
+use node_core::engine::barrier::{TOKEN_PREFIX, new_token};
 use node_domain::identity::{TokenNote, token_principal};
 use node_domain::ids::{Accessor, PrincipalName};
 use node_domain::limits::NAME_BYTES_MAX;
 use node_domain::operation::CONTROLS_LEVEL;
 use node_domain::policy::vault_settings::ORPHANS;
-use node_services::api::access::make_token;
+use node_services::api::tokens::make_token;
 use proto::v1;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -115,7 +115,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     let has_role_policies = role.limits_policies(call);
     if acl_sudo == Some(false) && !has_role_policies && own.roles.is_empty() && !policies.iter().all(is_held) {
         let why = "child policies must be subset of parent";
-        return Err(Refusal::bad(why).for_lack_of(crate::vault::answer::Denial::of_request("grant", why)));
+        return Err(Refusal::bad(why).for_lack_of(crate::vault::reply::Denial::of_request("grant", why)));
     }
     // With roles, the policies are those of the maker, which exist, and there may be none.
     if roles.is_empty() {
@@ -162,7 +162,7 @@ async fn check_sudo(vault: &Vault, call: &Call, own: &v1::Token, has_id: bool) -
     let is_alone = call.is_on("no_parent")?;
     let needs_sudo = |what: &str| {
         let why = format!("root or sudo privileges required to {what}");
-        Refusal::bad(&why).for_lack_of(crate::vault::answer::Denial::of_request("tokens", why))
+        Refusal::bad(&why).for_lack_of(crate::vault::reply::Denial::of_request("tokens", why))
     };
     let acl_sudo = vault.acl_sudo(call);
     if has_id && !holds_root && acl_sudo != Some(true) {

@@ -2,9 +2,9 @@
 
 use super::DEFAULT;
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
-use crate::vault::shelf::{Entry, count, entry, number, put};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{Entry, count, entry, number, put};
 use node_domain::glob;
 use node_domain::operation::ACL_LEVEL;
 use serde_json::{Value, json};

@@ -4,10 +4,10 @@
 use super::grants::period_ms;
 use super::lifetimes::{USER_PERIOD, WRITTEN};
 use super::{NAME, network_spelling};
-use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
-use crate::vault::shelf::{Entry, count, entry, mark, number, put};
+use crate::vault::reply::Refusal;
+use crate::vault::settings_store::{Entry, count, entry, mark, number, put};
 use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_domain::policy::vault_settings::{BARE, TOKEN_USES};
 use node_domain::state::AuthMount;

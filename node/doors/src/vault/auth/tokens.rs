@@ -1,12 +1,12 @@
 //! `auth/token/`.
 
-use super::known::Holder;
+use super::entities::Holder;
 use super::token_creation::create;
 use super::{AWS, LDAP, Mount, OIDC, ROOT, granted, is_renewable, policies, seconds_left, token_roles};
-use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
-use crate::vault::shelf::Entry;
+use crate::vault::reply::{Answer, Refusal, done_or};
+use crate::vault::settings_store::Entry;
 use crate::vault::sys::wrapping::creation_path;
 use crate::vault::times::{moment_ms, seconds_between};
 use crate::vault::{Vault, client};
@@ -15,7 +15,7 @@ use node_domain::identity::IdentityCommand;
 use node_domain::ids::Accessor;
 use node_domain::mount_names::name_in_mount;
 use node_domain::operation::{ACL_LEVEL, CONTROLS_LEVEL, Operation};
-use node_services::api::access::renew_token;
+use node_services::api::tokens::renew_token;
 use proto::v1;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -318,7 +318,7 @@ async fn revoke_alone(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vault::shelf::entry;
+    use crate::vault::settings_store::entry;
 
     #[test]
     fn a_token_was_asked_for_at_the_mount_that_its_name_belongs_to() {

@@ -1,14 +1,14 @@
 //! `auth/userpass/`: users, who log in with a password.
 
+use super::entities::meet;
 use super::grants::{grants, is_given, period_ms, show_grants, written};
-use super::known::meet;
 use super::lifetimes::{Lifetimes, USER_PERIOD};
 use super::tokens::place_of;
 use super::{Mount, NAME, await_policies, granted, not_logged_in, only_without_namespace, role_updates, token_settings};
-use crate::vault::answer::{Answer, Refusal, done_or, found};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
-use crate::vault::shelf::{Entry, count, mark, number, put};
+use crate::vault::reply::{Answer, Refusal, done_or, found};
+use crate::vault::settings_store::{Entry, count, mark, number, put};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use node_core::status::Refused;
@@ -19,7 +19,7 @@ use node_domain::mount_names::is_hashed;
 use node_domain::operation::Operation;
 use node_domain::state::AuthMount;
 use node_services::api::{identity, leavers};
-use node_services::authn::turns::{LOGIN_DEADLINE, Waiter};
+use node_services::authn::queue::{LOGIN_DEADLINE, Waiter};
 use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;

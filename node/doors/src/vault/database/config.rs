@@ -1,15 +1,15 @@
 //! `database/config/` and `database/rotate-root/`: connections. The administrator's user and password become a secret of the environment. So does
 //! what a connection has in Vault alone: whoever may read that may know of the connection.
 
-use super::changing::{AT_ONCE, change, schedules};
 use super::leases::revoke_orphans;
 use super::roles::{OWN_PASSWORDS, OWN_STATEMENTS};
+use super::rotation::{AT_ONCE, change, schedules};
 use super::url::{Address, login_of, may_hold_password, normalized};
-use super::{forget, written};
-use crate::vault::answer::{Answer, Refusal, done_or};
+use super::{forget, verbatim_settings};
 use crate::vault::call::Call;
-use crate::vault::shelf::names_below;
-use crate::vault::written::{Form, Setting};
+use crate::vault::reply::{Answer, Refusal, done_or};
+use crate::vault::settings_store::names_below;
+use crate::vault::verbatim_settings::{Form, Setting};
 use crate::vault::{Vault, client, kv};
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::MAINTENANCE_LEVEL;

@@ -1,9 +1,9 @@
 //! `sys/leases/` for credentials of databases: `database/creds/` and the name that Holdfast has for the lease.
 
 use super::CREDENTIALS;
-use crate::vault::answer::{Answer, Envelope, Refusal, done_or, missing_is};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::entries;
+use crate::vault::reply::{Answer, Envelope, Refusal, done_or, missing_is};
 use crate::vault::{Vault, client};
 use node_domain::ids::EnvironmentName;
 use proto::v1;
@@ -84,7 +84,7 @@ pub(super) async fn revoke_orphans(vault: &Vault, call: &Call, environment: &str
     vault.catch_up(call).await;
     let has_role = vault.door.view().state.areas().leases.roles(&home).any(|role| role.connection.as_str() == connection);
     let orphans = leases();
-    if has_role || orphans.is_empty() || super::statics::uses(call, environment, connection).await? {
+    if has_role || orphans.is_empty() || super::static_roles::uses(call, environment, connection).await? {
         return Ok(false);
     }
     for lease in orphans {

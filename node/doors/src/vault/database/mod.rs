@@ -1,21 +1,21 @@
 //! `database/`: connections, roles for credentials, and credentials with a lease, in the environment that the client means.
 
-mod changing;
 mod config;
 pub(super) mod leases;
 mod mounts;
 mod roles;
-mod statics;
+mod rotation;
+mod static_roles;
 mod url;
 
 pub(super) use mounts::{answer as answer_mount, check_path, of_leases, remove_all};
 
-use super::answer::{Answer, Envelope, Refusal};
 use super::call::{Call, Verb};
 use super::legacy_policies::{Lines, names_databases};
 use super::mounts::Mount;
+use super::reply::{Answer, Envelope, Refusal};
 use super::times::seconds_between;
-use super::written::{self, Setting, Written};
+use super::verbatim_settings::{self, Setting, Written};
 use super::{Vault, client};
 use proto::v1;
 use serde_json::json;
@@ -54,13 +54,13 @@ async fn answer_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str
             let ttl_ms = roles::ttl_ms_from_mount(vault, call, (&environment, name), mount).await?;
             create(call, environment, name, ttl_ms).await
         }
-        ("static-roles", "", Verb::List) => statics::list(vault, call, &environment).await,
+        ("static-roles", "", Verb::List) => static_roles::list(vault, call, &environment).await,
         ("static-roles" | "static-creds" | "rotate-role", "", _) => Err(Refusal::unsupported_path()),
-        ("static-roles", name, Verb::Write) => statics::write(vault, call, &environment, name).await,
-        ("static-roles", name, Verb::Read) => statics::read(vault, call, &environment, name).await,
-        ("static-roles", name, Verb::Delete) => statics::delete(vault, call, &environment, name).await,
-        ("static-creds", name, Verb::Read) => statics::credentials(vault, call, &environment, name).await,
-        ("rotate-role", name, Verb::Write) => statics::rotate(vault, call, &environment, name).await,
+        ("static-roles", name, Verb::Write) => static_roles::write(vault, call, &environment, name).await,
+        ("static-roles", name, Verb::Read) => static_roles::read(vault, call, &environment, name).await,
+        ("static-roles", name, Verb::Delete) => static_roles::delete(vault, call, &environment, name).await,
+        ("static-creds", name, Verb::Read) => static_roles::credentials(vault, call, &environment, name).await,
+        ("rotate-role", name, Verb::Write) => static_roles::rotate(vault, call, &environment, name).await,
         _ => Err(Refusal::unsupported_path()),
     }
 }
@@ -106,7 +106,7 @@ async fn written<'a>(
 }
 
 async fn forget(vault: &Vault, call: &Call, (environment, kind, name): (&str, &str, &str)) -> Result<(), Refusal> {
-    written::forget(vault, call, (environment, &format!("databases/{kind}/{name}"))).await
+    verbatim_settings::forget(vault, call, (environment, &format!("databases/{kind}/{name}"))).await
 }
 
 /// The mounts that a policy may be about. Where it speaks of databases, those of the environment are among them.

@@ -2,11 +2,11 @@
 //! with the name of the mount. Clients neither see nor send this prefix.
 
 use super::{CREDENTIALS, answer_in, leases};
-use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{DATABASE, Mount};
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::HOME;
+use crate::vault::reply::{Answer, Refusal, done_or};
+use crate::vault::settings_store::HOME;
 use crate::vault::{Vault, client};
 use node_domain::ids::{EnvironmentName, IdentityName};
 use proto::v1;
@@ -161,9 +161,9 @@ fn lending(vault: &Vault, environment: &str, start: &str) -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vault::answer::Envelope;
     use crate::vault::mounts::Place;
-    use crate::vault::shelf::entry;
+    use crate::vault::reply::Envelope;
+    use crate::vault::settings_store::entry;
     use serde_json::json;
 
     #[tokio::test]

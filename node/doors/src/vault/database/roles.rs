@@ -1,12 +1,12 @@
 //! `database/roles/`: which credentials can be asked for. Statements of SQL are read for the one thing that Holdfast does by itself: giving
 //! the rights of a role.
 
-use super::{forget, written};
-use crate::vault::answer::{Answer, Refusal, done_or};
+use super::{forget, verbatim_settings};
 use crate::vault::call::Call;
 use crate::vault::mounts::Mount;
 use crate::vault::paths::to_holdfast;
-use crate::vault::written::{Form, Setting};
+use crate::vault::reply::{Answer, Refusal, done_or};
+use crate::vault::verbatim_settings::{Form, Setting};
 use crate::vault::{Vault, client};
 use node_domain::areas::leases::sets_default;
 use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName};

@@ -1,7 +1,7 @@
 //! Compares a response with its request, for every endpoint alike: a lifetime or a number of uses that was cut is stated.
 
-use crate::vault::answer::{Answer, Envelope};
 use crate::vault::call::Call;
+use crate::vault::reply::{Answer, Envelope};
 use node_services::api::warnings::shorter_lifetime;
 
 /// Current names of settings, each with its deprecated one. The current one wins.

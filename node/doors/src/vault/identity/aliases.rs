@@ -1,11 +1,11 @@
 //! `identity/entity-alias/` and `identity/group-alias/`: the names by which ways to log in know entities and groups.
 
-use super::book::{Book, Planned, new_id, shown};
+use super::context::{Book, Planned, new_id, shown};
+use super::response::{self, Mounts};
 use super::scope::Scope;
-use super::show::{self, Mounts};
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::auth::{principals_of, warning_for_alias};
 use crate::vault::call::Verb;
+use crate::vault::reply::{Answer, Refusal};
 use node_domain::areas::entities::{
     About, Alias, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, Entry, GROUPS_FOLDER, Group, Owned,
 };
@@ -22,14 +22,14 @@ pub(super) async fn answer(book: &Book<'_>, rest: &[&str], is_of_group: bool) ->
         (["id", id], Verb::Write) => write(book, id, is_of_group).await,
         (["id"], Verb::List) => {
             let is_meant = |entry: &Entry| entry.alias().is_some_and(|alias| alias.is_of_group == is_of_group);
-            show::list(book, reading(is_of_group), &book.all(is_of_group), is_meant, false).await
+            response::list(book, reading(is_of_group), &book.all(is_of_group), is_meant, false).await
         }
         (["id", id], Verb::Read) => {
             let whose = |known: &Entities| find(known, &book.scope, id, is_of_group).map(|(_, alias)| alias.of);
             let view = book.look(reading(is_of_group), &book.all(is_of_group), whose).await?;
             let found = find(&view.state.areas().entities, &book.scope, id, is_of_group);
             let (entry, alias) = found.ok_or_else(Refusal::missing)?;
-            Ok(Answer::data(show::by_itself(show::alias(&Mounts::of(book), entry, alias))))
+            Ok(Answer::data(response::by_itself(response::alias(&Mounts::of(book), entry, alias))))
         }
         (["id", id], Verb::Delete) => delete(book, id, is_of_group).await,
         (["id", ..] | [], _) => Err(Refusal::unsupported_operation()),

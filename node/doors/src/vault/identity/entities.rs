@@ -1,10 +1,10 @@
 //! `identity/entity/`.
 
-use super::book::{Book, Planned, new_id, shown};
+use super::context::{Book, Planned, new_id, shown};
+use super::response::{self, Mounts};
 use super::scope::Scope;
-use super::show::{self, Mounts};
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Verb;
+use crate::vault::reply::{Answer, Refusal};
 use node_domain::areas::entities::{About, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, Entry};
 use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
@@ -42,7 +42,7 @@ pub(super) async fn answer(book: &Book<'_>, rest: &[&str]) -> Result<Answer, Ref
         (["id", id], Verb::Write) => write(book, id, book.call.text("name")?).await,
         (["name", name], Verb::Write) => write(book, "", Some((*name).to_owned())).await,
         ([by @ ("id" | "name")], Verb::List) => {
-            show::list(book, Operation::EntityRead, &book.all(false), |entry| entry.entity().is_some(), *by == "name").await
+            response::list(book, Operation::EntityRead, &book.all(false), |entry| entry.entity().is_some(), *by == "name").await
         }
         (["id", id], Verb::Read) => read(book, &Named::Id(id)).await,
         (["name", name], Verb::Read) => read(book, &Named::Name(name)).await,
@@ -126,7 +126,7 @@ async fn read(book: &Book<'_>, named: &Named<'_>) -> Result<Answer, Refusal> {
     let known = &view.state.areas().entities;
     let entry = named.find(known, &book.scope).ok_or_else(Refusal::missing)?;
     let entity = entry.entity().ok_or_else(Refusal::missing)?;
-    Ok(Answer::data(show::entity(known, &Mounts::of(book), entry, entity)))
+    Ok(Answer::data(response::entity(known, &Mounts::of(book), entry, entity)))
 }
 
 async fn delete(book: &Book<'_>, named: &[Named<'_>]) -> Result<Answer, Refusal> {

@@ -1,10 +1,10 @@
 //! `identity/group/`.
 
-use super::book::{Book, Planned, new_id, shown};
+use super::context::{Book, Planned, new_id, shown};
+use super::response::{self, Mounts};
 use super::scope::Scope;
-use super::show::{self, Mounts};
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Verb;
+use crate::vault::reply::{Answer, Refusal};
 use node_domain::areas::entities::{About, Change, Entities, EntityId, Entry, GROUPS_FOLDER, Group};
 use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
@@ -26,7 +26,7 @@ pub(super) async fn answer(book: &Book<'_>, rest: &[&str]) -> Result<Answer, Ref
         (["id", id], Verb::Write) => write(book, id, book.call.text("name")?).await,
         (["name", name], Verb::Write) => write(book, "", Some((*name).to_owned())).await,
         ([by @ ("id" | "name")], Verb::List) => {
-            show::list(book, Operation::GroupRead, &book.all(true), |entry| entry.group().is_some(), *by == "name").await
+            response::list(book, Operation::GroupRead, &book.all(true), |entry| entry.group().is_some(), *by == "name").await
         }
         ([by @ ("id" | "name"), named], Verb::Read) => read(book, by, named).await,
         ([by @ ("id" | "name"), named], Verb::Delete) => delete(book, by, named).await,
@@ -55,7 +55,7 @@ async fn read(book: &Book<'_>, by: &str, named: &str) -> Result<Answer, Refusal>
     let known = &view.state.areas().entities;
     let entry = find(known, &book.scope, by, named).ok_or_else(Refusal::missing)?;
     let group = entry.group().ok_or_else(Refusal::missing)?;
-    Ok(Answer::data(show::group(known, &Mounts::of(book), entry, group)))
+    Ok(Answer::data(response::group(known, &Mounts::of(book), entry, group)))
 }
 
 async fn delete(book: &Book<'_>, by: &str, named: &str) -> Result<Answer, Refusal> {

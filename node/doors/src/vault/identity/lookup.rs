@@ -1,10 +1,10 @@
 //! `identity/lookup/`: entities and groups by whatever is known of them.
 
-use super::book::{Book, id_of};
+use super::context::{Book, id_of};
+use super::response::{self, Mounts};
 use super::scope::Scope;
-use super::show::{self, Mounts};
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
+use crate::vault::reply::{Answer, Refusal};
 use node_domain::areas::entities::{Entities, Entity, EntityId, Group, Owned};
 use node_domain::operation::Operation;
 
@@ -58,7 +58,7 @@ pub(super) async fn entity(book: &Book<'_>) -> Result<Answer, Refusal> {
         .await?;
     let known = &view.state.areas().entities;
     let Some((entry, entity)) = by.entity(known, &book.scope) else { return Ok(Answer::Nothing) };
-    Ok(Answer::data(show::entity(known, &Mounts::of(book), entry, entity)))
+    Ok(Answer::data(response::entity(known, &Mounts::of(book), entry, entity)))
 }
 
 pub(super) async fn group(book: &Book<'_>) -> Result<Answer, Refusal> {
@@ -67,5 +67,5 @@ pub(super) async fn group(book: &Book<'_>) -> Result<Answer, Refusal> {
         book.look(Operation::GroupRead, &book.all(true), |known| by.group(known, &book.scope).map(|(entry, _)| entry.id)).await?;
     let known = &view.state.areas().entities;
     let Some((entry, group)) = by.group(known, &book.scope) else { return Ok(Answer::Nothing) };
-    Ok(Answer::data(show::group(known, &Mounts::of(book), entry, group)))
+    Ok(Answer::data(response::group(known, &Mounts::of(book), entry, group)))
 }

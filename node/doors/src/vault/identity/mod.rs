@@ -4,23 +4,23 @@
 //! entries as they shall be, and the domain says whether that is allowed.
 
 mod aliases;
-mod book;
+mod context;
 mod entities;
 mod groups;
 mod lookup;
-mod merging;
+mod merge;
 mod oidc;
+mod response;
 mod scope;
-mod show;
 
 pub use oidc::template::check as check_identity_template;
 
 pub(super) use oidc::{are_own, is_open, key_set, own_keys};
 
 use super::Vault;
-use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
-use book::Book;
+use super::reply::{Answer, Refusal};
+use context::Book;
 use scope::Scope;
 
 /// Parts of Vault's `identity/` that have no equal, and what there is instead.
@@ -40,7 +40,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         (["oidc", rest @ ..], _) => oidc::answer(vault, call, rest).await,
         (["lookup", "entity"], Verb::Write) => lookup::entity(&book).await,
         (["lookup", "group"], Verb::Write) => lookup::group(&book).await,
-        (["entity", "merge"], Verb::Write) => merging::merge(&book).await,
+        (["entity", "merge"], Verb::Write) => merge::merge(&book).await,
         (["entity", "batch-delete"], Verb::Write) => entities::delete_all(&book).await,
         (["entity", rest @ ..], _) => entities::answer(&book, rest).await,
         (["group", rest @ ..], _) => groups::answer(&book, rest).await,

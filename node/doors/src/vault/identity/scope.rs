@@ -1,6 +1,6 @@
 //! The entities and groups of a namespace. Like its mounts and policies, they are stored under names that begin with that of the namespace.
 
-use super::book::id_of;
+use super::context::id_of;
 use node_domain::areas::entities::{Entities, Entry};
 use node_domain::ids::PolicyName;
 use std::sync::Arc;

@@ -1,13 +1,13 @@
 //! What is known of secrets besides their values, and which there are.
 
-use super::known::{Known, Marks};
+use super::secret::{Known, Marks};
 use super::values::is_of_state;
 use super::{Target, client, settings};
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::Place;
 use crate::vault::paths::{folder_to_holdfast, to_vault};
-use crate::vault::shelf::list_all;
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::list_all;
 use crate::vault::{Vault, mounts};
 use node_domain::folder::Folder;
 use node_domain::limits::PAGE_ENTRIES_MAX;

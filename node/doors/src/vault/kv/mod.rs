@@ -1,9 +1,9 @@
 //! Key-value secrets: version 2 with all its verbs, and version 1.
 
-mod known;
 mod metadata;
-mod one;
+mod secret;
 mod settings;
+mod unversioned;
 mod values;
 mod versions;
 
@@ -11,14 +11,14 @@ pub(super) use metadata::remove_all;
 use settings::Settings;
 pub(super) use values::plain;
 
-use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
 use super::mounts::{Mount, Place};
 use super::paths::to_holdfast;
+use super::reply::{Answer, Refusal};
 use super::{Vault, client};
 use axum::http::StatusCode;
-use known::Known;
 use proto::v1;
+use secret::Known;
 
 /// How often a request is made again because the secret was changed meanwhile.
 const TRIES: usize = 4;
@@ -66,7 +66,7 @@ impl<'a> Target<'a> {
 
 pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
     if !mount.is_versioned {
-        return one::answer(vault, call, mount, rest).await;
+        return unversioned::answer(vault, call, mount, rest).await;
     }
     match versioned(vault, call, mount, rest).await {
         // This refusal says what is wrong with the path. Only callers who may list something in the mount are told.

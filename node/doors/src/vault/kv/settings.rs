@@ -2,12 +2,12 @@
 
 use super::check_may_list;
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
 use crate::vault::mounts::Place;
-use crate::vault::shelf::{Entry, count, entry, number};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{Entry, count, entry, number};
 use crate::vault::times::of_go;
-use node_domain::keeping::MOUNT_VERSIONS;
+use node_domain::retention::MOUNT_VERSIONS;
 use serde_json::json;
 
 const SHELF: &str = "config";

@@ -1,8 +1,8 @@
 //! Values of versioned secrets.
 
-use super::known::{Known, Marks};
+use super::secret::{Known, Marks};
 use super::{TRIES, Target, client};
-use crate::vault::answer::{Answer, Refusal, Source};
+use crate::vault::reply::{Answer, Refusal, Source};
 use crate::vault::times::moment_ms;
 use axum::http::StatusCode;
 use base64::Engine as _;

@@ -2,7 +2,7 @@
 
 use super::values::is_of_state;
 use super::{TRIES, Target, client};
-use crate::vault::answer::{Answer, Refusal};
+use crate::vault::reply::{Answer, Refusal};
 use axum::http::StatusCode;
 use node_domain::limits::VERSIONS_MAX;
 use node_domain::secret::VersionState;

@@ -147,8 +147,8 @@ struct Row {
 fn rows<'a>(mounts: impl Iterator<Item = &'a Mount>) -> Vec<Row> {
     let mut rows = Vec::new();
     for mount in mounts {
-        let parts: Vec<(Mount, keys::Table)> =
-            if mount.engine().is_none() { vec![(mount.clone(), table(mount))] } else { keys::parts(mount).collect() };
+        let parts: Vec<(Mount, capability_map::Table)> =
+            if mount.engine().is_none() { vec![(mount.clone(), table(mount))] } else { capability_map::parts(mount).collect() };
         for (part, table) in parts {
             for &(needs, asked) in table {
                 rows.extend(asked.iter().map(|&(operation, word)| {
@@ -284,7 +284,7 @@ impl Trial {
 
     /// Whether the answer to the write tells that this comes along with something else.
     fn is_told(&self, row: &Row, name: &str, same: &[&Row]) -> bool {
-        let (start, what) = keys::comes_along(row.operation, row.word);
+        let (start, what) = capability_map::comes_along(row.operation, row.word);
         let end = format!("\": {what}");
         let mut told = self.told().iter().filter_map(|told| told.strip_prefix('"')?.strip_suffix(end.as_str()));
         told.any(|pattern| same.iter().any(|own| fits(pattern, &format!("{}{start}{name}", own.mount.path))))

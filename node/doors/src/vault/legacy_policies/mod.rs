@@ -9,27 +9,27 @@
 //! translation lets anybody read or write a value that its text does not. What it gives besides its text, and what of the text gives nothing
 //! here, is told ([`warnings()`]).
 
+mod acl_paths;
 #[cfg(test)]
 mod agreement_tests;
-mod keys;
-mod lines;
+mod broad_grants;
+mod capability_map;
 mod namespaces;
 mod patterns;
-mod reach;
 mod regions;
-pub(super) mod renewal;
+pub(super) mod retranslation;
 mod system;
 #[cfg(test)]
 mod tests;
 pub(super) mod translation;
 mod warnings;
 
-pub(super) use lines::{Lines, lines, parse};
+pub(super) use acl_paths::{Lines, lines, parse};
 pub(super) use warnings::warnings;
 
 use super::mounts::{DATABASE, Mount, OF_SECRETS, Place};
 use super::paths::to_holdfast;
-use super::shelf::{HOME, SIGNED_FOR};
+use super::settings_store::{HOME, SIGNED_FOR};
 use node_domain::limits::POLICY_RULES_MAX;
 use node_domain::policy::Rule;
 use node_services::api::policy_rules;
@@ -69,7 +69,7 @@ fn rules(lines: &Lines, mounts: &BTreeMap<String, Mount>, is_of_cluster: bool) -
         // Whoever may everything may it in environments that are made later, too.
         let everything =
             "read,create,update,list,metadata,delete,destroy,tokens,identities,policies,environments,cluster,keys,audit";
-        let governed = keys::GOVERNED.map(|path| system_rule("*", path, "governance"));
+        let governed = capability_map::GOVERNED.map(|path| system_rule("*", path, "governance"));
         return Ok([system_rule("*", "*", everything)].into_iter().chain(governed).collect());
     }
     let mut rules = Vec::new();
@@ -106,8 +106,8 @@ fn of_all_in(lines: &Lines, mount: &Mount) -> Result<Vec<v1::Rule>, String> {
         rules.extend(folders(lines, mount).iter().filter_map(|all| rule(mount, all, &["list"].into(), false)));
         return Ok(rules);
     }
-    let (lines, mut rules) = keys::without_listing(lines, mount);
-    for (part, table) in keys::parts(mount) {
+    let (lines, mut rules) = capability_map::without_listing(lines, mount);
+    for (part, table) in capability_map::parts(mount) {
         rules.extend(of_mount(&lines, &part, table)?);
     }
     Ok(rules)
@@ -196,15 +196,16 @@ pub(super) fn rights(mount: &Mount, rest: &str) -> Vec<(&'static str, &'static s
         return rights_by(table(mount), mount, rest);
     }
     let whole = format!("{}{rest}", mount.path);
-    let parts = keys::parts(mount).filter_map(|(part, table)| Some(rights_by(table, &part, whole.strip_prefix(&part.path)?)));
+    let parts =
+        capability_map::parts(mount).filter_map(|(part, table)| Some(rights_by(table, &part, whole.strip_prefix(&part.path)?)));
     parts.flatten().collect()
 }
 
-fn table(mount: &Mount) -> keys::Table {
-    if mount.is_versioned { keys::VERSIONED } else { keys::PLAIN }
+fn table(mount: &Mount) -> capability_map::Table {
+    if mount.is_versioned { capability_map::VERSIONED } else { capability_map::PLAIN }
 }
 
-fn rights_by(rights: keys::Table, mount: &Mount, rest: &str) -> Vec<(&'static str, &'static str, String)> {
+fn rights_by(rights: capability_map::Table, mount: &Mount, rest: &str) -> Vec<(&'static str, &'static str, String)> {
     let at = |rest: &str| format!("{}{}", mount.place.folder, to_holdfast(rest));
     let asked = rights.iter().flat_map(|(needed, asked)| asked.iter().map(move |(operation, word)| (*operation, *word, *needed)));
     let about = asked.filter_map(|(operation, word, needed)| Some((word, needed, at(rest.strip_prefix(operation)?))));

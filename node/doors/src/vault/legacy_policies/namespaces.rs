@@ -2,8 +2,8 @@
 //! denies by either is denied, also before there is such an environment. What it allows in one, it says by the mount of that name; the rest is
 //! for a policy of the namespace.
 
-use super::keys::parts;
-use super::lines::Lines;
+use super::acl_paths::Lines;
+use super::capability_map::parts;
 use super::patterns::{below, decided};
 use super::system::{WHOLE, system_rule};
 use crate::vault::mounts::{DATABASE, Mount};

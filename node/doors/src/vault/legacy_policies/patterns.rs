@@ -1,6 +1,6 @@
 //! Patterns of paths, as Vault and Holdfast have them alike: `+` is one segment, `*` at the end is any rest.
 
-use super::lines::Lines;
+use super::acl_paths::Lines;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 

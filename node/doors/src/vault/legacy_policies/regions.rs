@@ -5,8 +5,8 @@
 //! holds the other, either pattern may decide: they have to allow the same, or the policy is refused. So the rules allow nothing at a path that
 //! the policy does not allow there, and deny all that it denies in so many words.
 
-use super::keys::{Table, UNDELETE};
-use super::lines::Lines;
+use super::acl_paths::Lines;
+use super::capability_map::{Table, UNDELETE};
 use super::patterns::{below, covers, decided};
 use crate::vault::mounts::Mount;
 use crate::vault::paths::to_holdfast;

@@ -1,9 +1,9 @@
 //! The system's own paths in a policy: what decides about users, policies and the cluster.
 
 use super::SIGNED_TOKENS;
-use super::lines::Lines;
+use super::acl_paths::Lines;
 use super::patterns::{below, decided};
-use crate::vault::shelf::HOME;
+use crate::vault::settings_store::HOME;
 use node_domain::policy::vault_settings::{ORPHANS, ORPHANS_APART, OWN_TOKENS};
 use proto::v1;
 use std::collections::BTreeSet;

@@ -1,9 +1,9 @@
 //! Policies as native rules, in clusters below [`ACL_LEVEL`](node_domain::operation::ACL_LEVEL) and until an operator confirms their upgrade.
 
-use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
 use crate::vault::mounts::Mount;
-use crate::vault::shelf::{Entry, entry, mark};
+use crate::vault::reply::Refusal;
+use crate::vault::settings_store::{Entry, entry, mark};
 use crate::vault::sys::policies::{NAMESPACE, SHELF, keep_again};
 use crate::vault::{Vault, client, database};
 use axum::http::StatusCode;

@@ -1,10 +1,10 @@
 //! Warnings for the author of a policy: what it allows beyond its text, and which of its paths have no effect.
 
-use super::lines::Lines;
+use super::acl_paths::Lines;
 use super::patterns::below;
 use super::regions::{besides, of_mount, says};
 use super::system::{allows_everything, without_effect};
-use super::{can_give, folders, is_about_something, is_of_system, keys, namespaces, reach, rules, table};
+use super::{broad_grants, can_give, capability_map, folders, is_about_something, is_of_system, namespaces, rules, table};
 use crate::vault::mounts::{DATABASE, Mount};
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,12 +37,12 @@ pub(in crate::vault) fn warnings(lines: &Lines, mounts: &BTreeMap<String, Mount>
     let databases: Vec<&Mount> = databases.collect();
     told.extend(databases.iter().filter_map(|mount| administrators(lines, mount)));
     let of_secrets = mounts.values().filter(|mount| mount.engine().is_none()).map(|mount| (mount.clone(), table(mount)));
-    let of_databases = databases.iter().copied().flat_map(keys::parts);
+    let of_databases = databases.iter().copied().flat_map(capability_map::parts);
     let (whole, named): (Vec<_>, Vec<_>) = of_secrets.chain(of_databases).partition(|(mount, _)| mount.place.folder.is_empty());
-    let rules = |meant: &[(Mount, keys::Table)]| -> Vec<v1::Rule> {
+    let rules = |meant: &[(Mount, capability_map::Table)]| -> Vec<v1::Rule> {
         meant.iter().flat_map(|(mount, table)| of_mount(lines, mount, table).unwrap_or_default()).collect()
     };
-    told.extend(reach::warnings(&rules(&whole), &[rules(&named), closed].concat()));
+    told.extend(broad_grants::warnings(&rules(&whole), &[rules(&named), closed].concat()));
     told
 }
 
@@ -59,7 +59,7 @@ fn besides_text(lines: &Lines, mount: &Mount) -> BTreeSet<String> {
     let listed = listed.filter(|(operation, word, names)| !says(lines, mount, (*operation, *word), names));
     let along = besides(lines, mount, table(mount)).into_iter().chain(listed);
     let told = along.map(|(operation, word, region)| {
-        let (start, what) = keys::comes_along(operation, word);
+        let (start, what) = capability_map::comes_along(operation, word);
         format!("\"{}{start}{region}\": {what}", mount.path)
     });
     told.collect()

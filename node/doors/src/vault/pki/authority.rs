@@ -1,9 +1,9 @@
 //! Keys and certificates of an authority: made, imported, deleted.
 
 use super::Desk;
-use super::texts::{Format, add_key, wish};
-use crate::vault::answer::{Answer, Envelope, Refusal};
+use super::encoding::{Format, add_key, wish};
 use crate::vault::call::Call;
+use crate::vault::reply::{Answer, Envelope, Refusal};
 use crate::vault::times::of_go;
 use proto::v1;
 use serde_json::{Map, Value, json};

@@ -1,9 +1,9 @@
 //! `issuer/`: the CA certificates of a mount.
 
 use super::Desk;
-use crate::vault::answer::{Answer, Refusal, done_or, fault};
+use crate::vault::reply::{Answer, Refusal, done_or, fault};
 use crate::vault::times::moment;
-use crate::vault::written::{Form, Setting};
+use crate::vault::verbatim_settings::{Form, Setting};
 use axum::http::StatusCode;
 use node_domain::areas::pki::{Authority, Issuer, KeyFamily};
 use node_domain::operation::ACL_LEVEL;

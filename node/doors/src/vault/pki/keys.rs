@@ -1,7 +1,7 @@
 //! `keys` and `key/`: the private keys of a certificate authority.
 
 use super::Desk;
-use crate::vault::answer::{Answer, Refusal, fault};
+use crate::vault::reply::{Answer, Refusal, fault};
 use node_core::status::Code;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::pki::{Authority, PkiAsk, PkiCommand};

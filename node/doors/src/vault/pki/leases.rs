@@ -1,12 +1,12 @@
 //! `sys/leases/` for certificates of roles with `generate_lease`: `pki/issue/`, the role, and the serial number. Whoever ends such a lease revokes
 //! the certificate.
 
-use super::{Desk, issuing};
+use super::{Desk, issue};
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Envelope, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{Mount, PKI};
 use crate::vault::paths::entries;
+use crate::vault::reply::{Answer, Envelope, Refusal, done_or};
 use proto::v1;
 use serde_json::Value;
 use tonic::Code;
@@ -85,7 +85,7 @@ async fn all(desk: &Desk<'_>) -> Result<Vec<v1::Certificate>, Refusal> {
     let lives = |certificate: &v1::Certificate| {
         certificate.revoked_at_ms == 0 && certificate.ends_at_ms > desk.call.clock.as_ms() && desk.is_leased(&certificate.role)
     };
-    Ok(issuing::all(desk, false).await?.into_iter().filter(lives).collect())
+    Ok(issue::all(desk, false).await?.into_iter().filter(lives).collect())
 }
 
 async fn look_up(desk: &Desk<'_>, lease: &str) -> Result<Answer, Refusal> {

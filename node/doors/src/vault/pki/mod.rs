@@ -1,20 +1,20 @@
 //! Certificates, as Vault's `pki` has them. A mount is one authority of the node's service `Pki`.
 
 mod authority;
+mod encoding;
+mod issue;
 mod issuers;
-mod issuing;
 mod keys;
 pub(super) mod leases;
 mod mount_settings;
-mod open;
+mod public;
 mod roles;
 mod settings;
-mod texts;
 
-use super::answer::{Answer, Refusal, done_or};
 use super::call::{Call, Verb};
 use super::mounts::{LEASE_SECONDS, Mount};
-use super::written::{self, Setting, Written};
+use super::reply::{Answer, Refusal, done_or};
+use super::verbatim_settings::{self, Setting, Written};
 use super::{Vault, client};
 use node_domain::areas::pki::{Authority, PkiTerms};
 use node_domain::ids::{EnvironmentName, PkiName};
@@ -34,7 +34,7 @@ struct Desk<'a> {
     ttl_ms_max: u64,
 }
 
-type PkiClient = v1::pki_client::PkiClient<crate::inside::Asker>;
+type PkiClient = v1::pki_client::PkiClient<crate::in_process::Asker>;
 
 impl<'a> Desk<'a> {
     fn new(vault: &'a Vault, call: &'a Call, mount: &'a Mount) -> Desk<'a> {
@@ -75,7 +75,7 @@ impl<'a> Desk<'a> {
     }
 
     async fn forget(&self, path: &str) -> Result<(), Refusal> {
-        written::forget(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder))).await
+        verbatim_settings::forget(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder))).await
     }
 
     fn terms(&self) -> PkiTerms {
@@ -98,14 +98,14 @@ impl<'a> Desk<'a> {
 
 /// Whether everybody may ask for this path of a mount.
 pub(super) fn is_open(rest: &str, verb: Verb) -> bool {
-    open::wanted(&rest.split('/').collect::<Vec<_>>(), verb).is_some()
+    public::wanted(&rest.split('/').collect::<Vec<_>>(), verb).is_some()
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
     let desk = Desk::new(vault, call, mount);
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
-    if let Some(wanted) = open::wanted(&parts, call.verb) {
-        return open::answer(&desk, wanted).await;
+    if let Some(wanted) = public::wanted(&parts, call.verb) {
+        return public::answer(&desk, wanted).await;
     }
     if has_other_name(&parts) {
         vault.check_path(call, mount, rest).await?;
@@ -148,10 +148,10 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
         (["key", key], Verb::Read) => keys::read(&desk, key).await,
         (["key", key], Verb::Write) => keys::rename(&desk, key).await,
         (["key", key], Verb::Delete) => issuers::delete_key(&desk, key).await,
-        (["certs"], Verb::List) => issuing::list(&desk, false).await,
-        (["certs", "revoked"], Verb::List) => issuing::list(&desk, true).await,
-        (["revoke"], Verb::Write) => issuing::revoke(&desk, false).await,
-        (["revoke-with-key"], Verb::Write) => issuing::revoke(&desk, true).await,
+        (["certs"], Verb::List) => issue::list(&desk, false).await,
+        (["certs", "revoked"], Verb::List) => issue::list(&desk, true).await,
+        (["revoke"], Verb::Write) => issue::revoke(&desk, false).await,
+        (["revoke-with-key"], Verb::Write) => issue::revoke(&desk, true).await,
         (["issuer", issuer, rest @ ..], Verb::Write) => sign(&desk, issuer, rest).await,
         (rest, Verb::Write) => sign(&desk, "", rest).await,
         _ => Err(Refusal::unsupported_path()),
@@ -176,12 +176,12 @@ fn has_other_name(parts: &[&str]) -> bool {
 async fn sign(desk: &Desk<'_>, issuer: &str, rest: &[&str]) -> Result<Answer, Refusal> {
     use v1::SigningKind::{Authority, SelfIssued, Unspecified, Verbatim};
     match rest {
-        ["issue", role] => issuing::issue(desk, issuer, role).await,
-        ["sign", role] => issuing::sign(desk, issuer, role, Unspecified).await,
-        ["sign-verbatim"] => issuing::sign(desk, issuer, "", Verbatim).await,
-        ["sign-verbatim", role] => issuing::sign(desk, issuer, role, Verbatim).await,
-        ["root", "sign-intermediate"] | ["sign-intermediate"] => issuing::sign(desk, issuer, "", Authority).await,
-        ["root", "sign-self-issued"] | ["sign-self-issued"] => issuing::sign(desk, issuer, "", SelfIssued).await,
+        ["issue", role] => issue::issue(desk, issuer, role).await,
+        ["sign", role] => issue::sign(desk, issuer, role, Unspecified).await,
+        ["sign-verbatim"] => issue::sign(desk, issuer, "", Verbatim).await,
+        ["sign-verbatim", role] => issue::sign(desk, issuer, role, Verbatim).await,
+        ["root", "sign-intermediate"] | ["sign-intermediate"] => issue::sign(desk, issuer, "", Authority).await,
+        ["root", "sign-self-issued"] | ["sign-self-issued"] => issue::sign(desk, issuer, "", SelfIssued).await,
         ["certs" | "roles" | "issuers" | "keys" | "config" | "tidy" | "ca" | "crl" | "cert", ..] => {
             Err(Refusal::unsupported_operation())
         }

@@ -2,8 +2,8 @@
 //! mount.
 
 use super::Desk;
-use crate::vault::answer::{Answer, Refusal, fault};
-use crate::vault::shelf::{Entry, mark, put};
+use crate::vault::reply::{Answer, Refusal, fault};
+use crate::vault::settings_store::{Entry, mark, put};
 use axum::http::StatusCode;
 use node_domain::areas::pki::{Issuer, PkiTerms};
 use node_services::pki::{URL_LISTS, issuer_urls, issuer_urls_setting, with_cluster_paths};

@@ -1,12 +1,12 @@
 //! `roles/`: which certificates can be asked for, in Vault's words.
 
 use super::Desk;
+use super::encoding::subject;
 use super::mount_settings::USER_IDS;
-use super::texts::subject;
-use crate::vault::answer::{Answer, Refusal, done_or, found, missing_is};
 use crate::vault::call::Call;
 use crate::vault::fields::has_template;
-use crate::vault::written::{Form, Setting};
+use crate::vault::reply::{Answer, Refusal, done_or, found, missing_is};
+use crate::vault::verbatim_settings::{Form, Setting};
 use proto::v1;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -1,9 +1,9 @@
 //! `config/`, and what is done with the list of revoked certificates.
 
 use super::Desk;
-use crate::vault::answer::{Answer, Envelope, Refusal};
+use crate::vault::reply::{Answer, Envelope, Refusal};
 use crate::vault::times::of_go;
-use crate::vault::written::{Form, Setting};
+use crate::vault::verbatim_settings::{Form, Setting};
 use axum::http::StatusCode;
 use node_domain::areas::pki::PkiTerms;
 use node_domain::limits::PKI_KEPT_MS;

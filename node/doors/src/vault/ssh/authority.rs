@@ -1,8 +1,8 @@
 //! `config/ca` and `public_key`: the authority of a mount.
 
 use super::{AUTHORITY, Desk};
-use crate::vault::answer::{Answer, Refusal, done_or, missing_is};
-use crate::vault::written::{Form, Setting};
+use crate::vault::reply::{Answer, Refusal, done_or, missing_is};
+use crate::vault::verbatim_settings::{Form, Setting};
 use node_services::ssh::authority_line;
 use proto::v1;
 use serde_json::{Value, json};

@@ -2,10 +2,10 @@
 
 use super::Desk;
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{Mount, SSH};
 use crate::vault::paths::entries;
+use crate::vault::reply::{Answer, Refusal};
 use proto::v1;
 
 /// The lease of a password.

@@ -3,15 +3,15 @@
 
 mod authority;
 pub(super) mod leases;
-mod passwords;
+mod otp;
 mod roles;
-mod signing;
+mod sign;
 
-use super::answer::{Answer, Refusal, done_or};
 use super::call::{Call, Verb};
 use super::mounts::{Mount, SHELF, SSH};
 use super::paths::{to_holdfast, to_vault};
-use super::written::{self, Setting, Written};
+use super::reply::{Answer, Refusal, done_or};
+use super::verbatim_settings::{self, Setting, Written};
 use super::{Vault, client};
 use node_domain::areas::ssh::{Authority, SshRole};
 use node_domain::ids::{EnvironmentName, SecretPath};
@@ -34,7 +34,7 @@ struct Desk<'a> {
     folder: String,
 }
 
-type SshClient = v1::ssh_client::SshClient<crate::inside::Asker>;
+type SshClient = v1::ssh_client::SshClient<crate::in_process::Asker>;
 
 impl<'a> Desk<'a> {
     fn new(vault: &'a Vault, call: &'a Call, mount: &'a Mount) -> Desk<'a> {
@@ -78,7 +78,7 @@ impl<'a> Desk<'a> {
     }
 
     async fn forget(&self, path: &str) -> Result<(), Refusal> {
-        written::forget(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder))).await
+        verbatim_settings::forget(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder))).await
     }
 
     /// Texts by name, from an object. Numbers and flags are taken for texts, as Vault does.
@@ -117,10 +117,10 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
         (["roles", name], Verb::Write) => roles::write(&desk, name).await,
         (["roles", name], Verb::Delete) => roles::delete(&desk, name).await,
         (["lookup"], Verb::Write) => roles::of_address(&desk).await,
-        (["sign", role], Verb::Write) => signing::sign(&desk, role).await,
-        (["issue", role], Verb::Write) => signing::issue(&desk, role).await,
-        (["creds", role], Verb::Write) => passwords::create(&desk, role).await,
-        (["verify"], Verb::Write) => passwords::verify(&desk).await,
+        (["sign", role], Verb::Write) => sign::sign(&desk, role).await,
+        (["issue", role], Verb::Write) => sign::issue(&desk, role).await,
+        (["creds", role], Verb::Write) => otp::create(&desk, role).await,
+        (["verify"], Verb::Write) => otp::verify(&desk).await,
         (["config" | "roles" | "sign" | "issue" | "creds" | "lookup" | "verify" | "public_key", ..], _) => {
             Err(Refusal::unsupported_operation())
         }

@@ -1,11 +1,11 @@
 //! `roles/`, and which of them give passwords for an address.
 
 use super::Desk;
-use crate::vault::answer::{Answer, Refusal, done_or, found};
 use crate::vault::call::Call;
 use crate::vault::fields::has_template;
-use crate::vault::shelf::entry;
-use crate::vault::written::{Form, Setting};
+use crate::vault::reply::{Answer, Refusal, done_or, found};
+use crate::vault::settings_store::entry;
+use crate::vault::verbatim_settings::{Form, Setting};
 use axum::http::StatusCode;
 use ipnet::IpNet;
 use node_domain::areas::ssh::SshGives;

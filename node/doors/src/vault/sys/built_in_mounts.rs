@@ -4,10 +4,10 @@
 
 use super::tuning::tuned;
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
 use crate::vault::mounts::{BUILT_IN_SHELF, DATABASE, LEASE_SECONDS, Mount, TRANSIT};
-use crate::vault::shelf::{HOME, number};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{HOME, number};
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::ACL_LEVEL;
 use node_domain::policy::Capability;

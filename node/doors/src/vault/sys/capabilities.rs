@@ -1,10 +1,10 @@
 //! What a token may at a path, as capabilities of Vault.
 
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::legacy_policies::{SIGNED_TOKENS, rights, signed_tokens};
 use crate::vault::mounts::Mount;
+use crate::vault::reply::{Answer, Refusal};
 use node_domain::ids::{Accessor, EnvironmentName};
 use node_domain::policy::acl::{AclCapability, AclRequest, Scope, default_capabilities};
 use node_domain::policy::{Asking, Capability};

@@ -1,11 +1,11 @@
 //! `sys/leases/`: of tokens, each named by where the token was asked for, and its accessor; credentials of databases,
 //! passwords for SSH, and certificates.
 
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::auth::{find, is_renewable, path_of, revoke};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{DATABASE, PKI, SSH};
 use crate::vault::paths::entries;
+use crate::vault::reply::{Answer, Refusal};
 use crate::vault::{Vault, client, database, pki, ssh};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use proto::v1;

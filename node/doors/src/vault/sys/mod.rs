@@ -1,7 +1,7 @@
 //! `sys/`: the server itself, mounts, policies, wrapping.
 
-mod audits;
-mod auths;
+mod audit_devices;
+mod auth_mounts;
 mod built_in_mounts;
 mod capabilities;
 mod leases;
@@ -17,8 +17,8 @@ mod snapshots;
 mod tuning;
 pub(super) mod wrapping;
 
-use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
+use super::reply::{Answer, Refusal};
 use super::{Vault, client, transit};
 use proto::v1;
 
@@ -48,7 +48,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("seal", "", Verb::Write) => seal::seal(vault, call).await,
         ("health", "", Verb::Read) => seal::health_of_running(vault, call).await,
         ("seal-status" | "init" | "unseal" | "leader", "", _) => seal::of_running(call, area).await,
-        ("mounts", _, Verb::Read) if path.starts_with("auth/") => auths::answer(vault, call, &path["auth/".len()..]).await,
+        ("mounts", _, Verb::Read) if path.starts_with("auth/") => auth_mounts::answer(vault, call, &path["auth/".len()..]).await,
         ("mounts", path, Verb::Write) if !path.trim_matches('/').ends_with("/tune") => {
             mounts::answer(vault, call, path).await?;
             Ok(Answer::done(policies::put_again(vault, call, policies::awaiting(vault)).await))
@@ -58,7 +58,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("remount", _, Verb::Read) if path.starts_with("status/") => {
             mounts::remount_status(vault, call, &path["status/".len()..]).await
         }
-        ("auth", ..) => auths::answer(vault, call, path).await,
+        ("auth", ..) => auth_mounts::answer(vault, call, path).await,
         ("internal", ..) => match path.strip_prefix("ui/mounts") {
             Some(path) => mounts::seen(vault, call, path.trim_start_matches('/')).await,
             None => Err(Refusal::unsupported_path()),
@@ -90,8 +90,8 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("renew" | "revoke" | "revoke-prefix" | "revoke-force", ..) => leases::answer(vault, call, rest).await,
         ("quotas", ..) => quotas::answer(vault, call, path.trim_matches('/')).await,
         ("step-down", "", Verb::Write) => raft::step_down(call).await,
-        ("audit", ..) => audits::answer(vault, call, path).await,
-        ("audit-hash", path, Verb::Write) => audits::hash(vault, call, path).await,
+        ("audit", ..) => audit_devices::answer(vault, call, path).await,
+        ("audit-hash", path, Verb::Write) => audit_devices::hash(vault, call, path).await,
         ("plugins", "reload/backend", Verb::Write) => mounts::reload(vault, call).await,
         // `plugin list` shows an error only if the answer has a second field.
         ("plugins", "catalog", Verb::Read | Verb::List) => {

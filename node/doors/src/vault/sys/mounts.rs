@@ -2,17 +2,17 @@
 
 use super::tuning::{no_mount, tuned};
 use super::{built_in_mounts, policies};
-use crate::vault::answer::{Answer, Denial, Envelope, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{
     DATABASE, GENERIC, LEASE_SECONDS, Mount, OF_SECRETS, PKI, SHELF, SSH, add_remembered, described, engine,
 };
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::{Entry, HOME, entry};
-use crate::vault::{Vault, database, kv, pki, ssh, transit, written};
+use crate::vault::reply::{Answer, Denial, Envelope, Refusal};
+use crate::vault::settings_store::{Entry, HOME, entry};
+use crate::vault::{Vault, database, kv, pki, ssh, transit, verbatim_settings};
 use node_domain::policy::vault_settings::{FOLDER, OFF, is_about_mount, is_of_server};
 use node_domain::policy::{PolicyView, Rule};
-use node_domain::quoting::vault_path_or_placeholder;
+use node_domain::redaction::vault_path_or_placeholder;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
     if let Some(path) = path.strip_suffix("/tune") {
         return match path.strip_prefix("auth/") {
             // The command line of Vault changes settings of ways to log in at this path.
-            Some(login) => super::auths::answer(vault, call, &format!("{login}/tune")).await,
+            Some(login) => super::auth_mounts::answer(vault, call, &format!("{login}/tune")).await,
             None => tune(vault, call, path).await,
         };
     }
@@ -77,11 +77,11 @@ fn cubbyhole() -> Value {
 pub(super) async fn seen(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
     // An answer within a namespace would tell an unauthenticated client that the environment exists.
     if path.is_empty() && call.verb == Verb::Read && call.namespace.is_none() && call.introduction().0.is_none() {
-        return Ok(Answer::data(json!({ "secret": {}, "auth": super::auths::public(vault) })));
+        return Ok(Answer::data(json!({ "secret": {}, "auth": super::auth_mounts::public(vault) })));
     }
     vault.recognize(call).await?;
     if path.is_empty() {
-        return Ok(Answer::data(json!({ "secret": all(vault, call), "auth": super::auths::all(vault, call) })));
+        return Ok(Answer::data(json!({ "secret": all(vault, call), "auth": super::auth_mounts::all(vault, call) })));
     }
     let refused = || {
         let path = vault_path_or_placeholder(path);
@@ -262,7 +262,7 @@ async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refus
             None => kv::remove_all(vault, call, &mount).await?,
         }
         if !known.values().any(|other| other.meets(&mount)) {
-            written::forget(vault, call, (HOME, &mount.place.folder)).await?;
+            verbatim_settings::forget(vault, call, (HOME, &mount.place.folder)).await?;
         }
     }
     let concerned = policies_about(vault, &mount, |_| true);
@@ -387,7 +387,7 @@ pub(super) async fn reload(vault: &Vault, call: &Call) -> Result<Answer, Refusal
     if plugin.is_some() != paths.is_empty() {
         return Err(Refusal::bad("exactly one of plugin and mounts must be provided").recorded());
     }
-    let (mounts, logins) = (visible(vault, call), super::auths::all(vault, call));
+    let (mounts, logins) = (visible(vault, call), super::auth_mounts::all(vault, call));
     for path in paths.iter().map(|path| format!("{}/", path.trim_matches('/'))) {
         let is_login = path.strip_prefix("auth/").is_some_and(|login| logins.get(login).is_some());
         if !is_login && !mounts.contains_key(&path) {
@@ -415,7 +415,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_mount_with_versions_keeps_them() {
-        let inside = crate::inside::Inside::new(tonic::service::Routes::default(), None);
+        let inside = crate::in_process::Inside::new(tonic::service::Routes::default(), None);
         let asked = async |body: Value| {
             let request = axum::extract::Request::post("/v1/sys/mounts/a/tune").body(body.to_string().into()).unwrap();
             Call::read(&inside, request, node_domain::ids::Times::at(node_domain::ids::Stamp(1))).await.unwrap()

@@ -3,11 +3,11 @@
 mod deletion;
 
 use super::policies;
-use crate::vault::answer::{Answer, Envelope, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::OF_SECRETS;
 use crate::vault::namespaces::{DELETED, ENTRIES};
-use crate::vault::shelf::{Entry, HOME, mark};
+use crate::vault::reply::{Answer, Envelope, Refusal, done_or};
+use crate::vault::settings_store::{Entry, HOME, mark};
 use crate::vault::{Vault, client};
 use node_domain::operation::ACL_LEVEL;
 use node_domain::state::namespaces::{description, environment_name};

@@ -3,10 +3,10 @@
 mod generator;
 
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::{Entry, HOME, names_below};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{Entry, HOME, names_below};
 use axum::http::StatusCode;
 use generator::PasswordPolicy;
 use node_services::transit::from_base64;

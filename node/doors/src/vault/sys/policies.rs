@@ -1,10 +1,10 @@
 //! `sys/policies/acl` and `sys/policy`. A policy is stored with its text, and comes back as it was written.
 
-pub(super) use crate::vault::legacy_policies::renewal::{awaiting, outdated, put_again};
+pub(super) use crate::vault::legacy_policies::retranslation::{awaiting, outdated, put_again};
 
-use crate::vault::answer::{Answer, Refusal, done_or, found};
 use crate::vault::call::{Call, Verb};
-use crate::vault::shelf::{Entry, HOME, names_below};
+use crate::vault::reply::{Answer, Refusal, done_or, found};
+use crate::vault::settings_store::{Entry, HOME, names_below};
 use crate::vault::{Vault, client, database, legacy_policies};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -295,7 +295,7 @@ async fn delete(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusa
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vault::shelf::entry;
+    use crate::vault::settings_store::entry;
 
     #[test]
     fn a_text_belongs_to_one_version_made_at_one_time() {

@@ -2,11 +2,11 @@
 
 use super::mounts::only_at_root;
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
 use crate::vault::quotas::{Quota, SETTINGS, SHELF};
-use crate::vault::shelf::{HOME, entry, mark};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{HOME, entry, mark};
 use serde_json::{Map, Value, json};
 
 /// The only type of quotas that there is.

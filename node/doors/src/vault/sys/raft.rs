@@ -1,8 +1,8 @@
 //! `sys/storage/raft/`: members of the cluster.
 
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::client;
+use crate::vault::reply::{Answer, Refusal};
 use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;

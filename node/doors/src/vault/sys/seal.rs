@@ -1,7 +1,7 @@
 //! Whether a node is there, sealed, or the leader; its seal. Most of it anybody may ask, as in Vault.
 
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
+use crate::vault::reply::{Answer, Refusal};
 use crate::vault::{FOUNDING, Vault, client};
 use axum::http::StatusCode;
 use proto::v1;

@@ -6,8 +6,8 @@
 mod rekey;
 mod root;
 
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
+use crate::vault::reply::{Answer, Refusal};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use parking_lot::Mutex;

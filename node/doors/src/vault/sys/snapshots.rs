@@ -1,8 +1,8 @@
 //! A snapshot as clients of Vault save it: a gzip archive. It holds Holdfast's own snapshot with its signed entry, a backup set of one.
 
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
 use crate::vault::client;
+use crate::vault::reply::{Answer, Refusal};
 use axum::body::{Body, Bytes};
 use crc32fast::Hasher;
 use futures::{StreamExt, stream};

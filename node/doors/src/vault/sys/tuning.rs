@@ -1,10 +1,10 @@
 //! Settings of mounts, both of secrets and of ways to log in.
 
-use crate::vault::answer::Refusal;
 use crate::vault::auth::is_kind;
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{LEASE_SECONDS, NO_CACHE, OPTIONS, REMEMBERED_FLAGS, REMEMBERED_LISTS, VISIBILITY, engine, options};
-use crate::vault::shelf::{Entry, mark, number, put};
+use crate::vault::reply::Refusal;
+use crate::vault::settings_store::{Entry, mark, number, put};
 use crate::vault::times;
 use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_domain::state::AuthMount;
@@ -112,7 +112,7 @@ fn lease(call: &Call, name: &str) -> Result<Option<String>, Refusal> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vault::shelf::entry;
+    use crate::vault::settings_store::entry;
     use serde_json::json;
 
     #[tokio::test]

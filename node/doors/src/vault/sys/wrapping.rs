@@ -1,7 +1,7 @@
 //! Wrapping: any answer can wait for whoever has the token that opens it, once.
 
-use crate::vault::answer::{Answer, Envelope, Refusal, Source};
 use crate::vault::call::{Call, Verb};
+use crate::vault::reply::{Answer, Envelope, Refusal, Source};
 use crate::vault::times::{moment_ms, seconds_between};
 use crate::vault::{Vault, auth, client, kv};
 use axum::http::StatusCode;

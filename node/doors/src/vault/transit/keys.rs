@@ -2,9 +2,9 @@
 
 use super::Desk;
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Envelope, Refusal, done_or, fault, found, missing_is};
 use crate::vault::call::Call;
 use crate::vault::mounts::Mount;
+use crate::vault::reply::{Answer, Envelope, Refusal, done_or, fault, found, missing_is};
 use crate::vault::times::moment_ms;
 use node_domain::areas::transit::KeyKind;
 use proto::v1;

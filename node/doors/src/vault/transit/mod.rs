@@ -1,19 +1,19 @@
 //! Encryption as a service, as Vault's `transit` has it. The keys are those of the node's service `Transit`: a mount is a folder of them.
 
-mod importing;
+mod encryption;
+mod export;
+mod import;
 mod keys;
-mod plain;
 mod signing;
-mod taking;
-mod texts;
+mod tools;
 
 pub(super) use keys::remove_all;
 
-use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
 use super::mounts::Mount;
 use super::paths::{to_holdfast, to_vault};
-use super::shelf::{Entry, number};
+use super::reply::{Answer, Refusal};
+use super::settings_store::{Entry, number};
 use super::{Vault, client};
 use node_domain::areas::transit::TransitKey;
 use node_domain::ids::{EnvironmentName, SecretPath};
@@ -33,7 +33,7 @@ struct Desk<'a> {
     folder: String,
 }
 
-type TransitClient = v1::transit_client::TransitClient<crate::inside::Asker>;
+type TransitClient = v1::transit_client::TransitClient<crate::in_process::Asker>;
 
 impl<'a> Desk<'a> {
     fn new(vault: &'a Vault, call: &'a Call, mount: &Mount) -> Desk<'a> {
@@ -77,24 +77,24 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
         (["keys", name, "config"], Verb::Write) => keys::configure(&desk, name).await,
         (["keys", name, "rotate"], Verb::Write) => keys::rotate(&desk, name).await,
         (["keys", name, "trim"], Verb::Write) => keys::trim(&desk, name).await,
-        (["keys", name, "import"], Verb::Write) => importing::import(&desk, name).await,
-        (["keys", name, "import_version"], Verb::Write) => importing::import_version(&desk, name).await,
-        (["wrapping_key"], Verb::Read) => importing::wrapping_key(&desk).await,
-        (["encrypt", name], Verb::Write) => texts::encrypt(&desk, name).await,
-        (["decrypt", name], Verb::Write) => texts::decrypt(&desk, name).await,
-        (["rewrap", name], Verb::Write) => texts::rewrap(&desk, name).await,
-        (["datakey", form, name], Verb::Write) => texts::data_key(&desk, form, name).await,
+        (["keys", name, "import"], Verb::Write) => import::import(&desk, name).await,
+        (["keys", name, "import_version"], Verb::Write) => import::import_version(&desk, name).await,
+        (["wrapping_key"], Verb::Read) => import::wrapping_key(&desk).await,
+        (["encrypt", name], Verb::Write) => encryption::encrypt(&desk, name).await,
+        (["decrypt", name], Verb::Write) => encryption::decrypt(&desk, name).await,
+        (["rewrap", name], Verb::Write) => encryption::rewrap(&desk, name).await,
+        (["datakey", form, name], Verb::Write) => encryption::data_key(&desk, form, name).await,
         (["sign", name], Verb::Write) => signing::sign(&desk, name, "").await,
         (["sign", name, hash], Verb::Write) => signing::sign(&desk, name, hash).await,
         (["hmac", name], Verb::Write) => signing::hmac(&desk, name, "").await,
         (["hmac", name, hash], Verb::Write) => signing::hmac(&desk, name, hash).await,
         (["verify", name], Verb::Write) => signing::verify(&desk, name, "").await,
         (["verify", name, hash], Verb::Write) => signing::verify(&desk, name, hash).await,
-        (["export", part, name], Verb::Read) => taking::export(&desk, part, name, "").await,
-        (["export", part, name, version], Verb::Read) => taking::export(&desk, part, name, version).await,
-        (["backup", name], Verb::Read) => taking::backup(&desk, name).await,
-        (["restore"], Verb::Write) => taking::restore(&desk, "").await,
-        (["restore", name], Verb::Write) => taking::restore(&desk, name).await,
+        (["export", part, name], Verb::Read) => export::export(&desk, part, name, "").await,
+        (["export", part, name, version], Verb::Read) => export::export(&desk, part, name, version).await,
+        (["backup", name], Verb::Read) => export::backup(&desk, name).await,
+        (["restore"], Verb::Write) => export::restore(&desk, "").await,
+        (["restore", name], Verb::Write) => export::restore(&desk, name).await,
         (["hash" | "random", ..], Verb::Write) => tools(vault, call, rest).await,
         (["cache-config"], Verb::Read | Verb::Write) => cache(vault, call, mount).await,
         (["keys" | "encrypt" | "decrypt" | "rewrap" | "sign" | "verify" | "hmac" | "export" | "backup", ..], _) => {
@@ -129,8 +129,8 @@ async fn cache(vault: &Vault, call: &Call, mount: &Mount) -> Result<Answer, Refu
 pub(super) async fn tools(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     match parts.as_slice() {
-        ["hash", rest @ ..] => plain::hash(vault, call, rest.first().copied()).await,
-        ["random", rest @ ..] => plain::random(vault, call, rest).await,
+        ["hash", rest @ ..] => tools::hash(vault, call, rest.first().copied()).await,
+        ["random", rest @ ..] => tools::random(vault, call, rest).await,
         _ => Err(Refusal::unsupported_path()),
     }
 }

@@ -1,8 +1,8 @@
 //! Signatures and HMACs, of one text or many.
 
 use super::Desk;
-use super::texts::{Batch, merged, result};
-use crate::vault::answer::{Answer, Refusal, missing_is};
+use super::encryption::{Batch, merged, result};
+use crate::vault::reply::{Answer, Refusal, missing_is};
 use node_services::transit::{from_base64, to_base64};
 use proto::v1;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! The journal as audit streams send it: one JSON object for each record.
 
-use super::older::Reading;
+use super::reader::Reading;
 use super::shown;
 use crate::request::ServiceContext;
 use node_core::status::Refused;

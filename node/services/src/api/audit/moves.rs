@@ -2,7 +2,7 @@
 
 use super::coverage::{Reach, add_gap, gap, utc};
 use super::offloaded;
-use super::older::unreached;
+use super::reader::unreached;
 use crate::api::watch::READ_RECORDS;
 use crate::request::{Reply, ServiceContext};
 use bytes::Bytes;

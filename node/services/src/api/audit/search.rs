@@ -3,7 +3,7 @@
 use super::coverage::{self, Reach};
 use super::filter::{Filter, subject};
 use super::moves::{self, Scope};
-use super::older::unreached;
+use super::reader::unreached;
 use super::{AuditService, Records, check_answer_allowed, offloaded, shown_with_name, stream};
 use crate::api::people;
 use crate::api::watch::READ_RECORDS;

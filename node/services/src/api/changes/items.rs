@@ -2,7 +2,7 @@
 
 use crate::api::convert;
 use crate::api::promotions::compare::difference;
-use crate::api::writing::{Holding, kind_of, sealing};
+use crate::api::write::{Holding, kind_of, sealing};
 use crate::request::{Caller, ServiceContext};
 use node_core::engine::View;
 use node_domain::areas::changes::{Change, ChangeItem, ChangesCommand, Prepared, Reviewed, Step};

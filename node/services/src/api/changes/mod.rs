@@ -5,7 +5,7 @@ mod items;
 mod proposal;
 mod reveal;
 mod rules;
-mod show;
+mod to_proto;
 
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
@@ -45,9 +45,9 @@ impl ChangesService {
         let (state, asked) = (&done.view.state, asked?);
         let rule = state.areas().changes.rule(&asked.environment, &asked.folder).unwrap_or(&asked);
         let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
-        let mut warnings = show::rule_warnings(state, &asked, rule);
+        let mut warnings = to_proto::rule_warnings(state, &asked, rule);
         warnings.extend(asking.as_ref().and_then(|asking| rules::missed_secret(state, asking, rule)));
-        let rule = Some(show::rule_with_coverage(state, asking.as_ref(), rule));
+        let rule = Some(to_proto::rule_with_coverage(state, asking.as_ref(), rule));
         Ok(v1::SetChangeRuleResponse { rule, warnings, index: done.index })
     }
 
@@ -60,7 +60,7 @@ impl ChangesService {
         let rules = state.areas().changes.rules();
         let wanted = rules.filter(|rule| message.environment.is_empty() || rule.environment.as_str() == message.environment);
         let visible = wanted.filter(|rule| state.may_see_change_rule(&asking, rule));
-        let rules = visible.map(|rule| show::rule_with_coverage(state, Some(&asking), rule)).collect();
+        let rules = visible.map(|rule| to_proto::rule_with_coverage(state, Some(&asking), rule)).collect();
         Ok(v1::ListChangeRulesResponse { rules, index: done.index })
     }
 
@@ -98,7 +98,7 @@ impl ChangesService {
         let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
         let wanted = state.areas().changes.requests().filter(|request| !message.open_only || request.is_open(asking.now));
         let visible = wanted.filter(|request| state.may_see_change(&asking, request));
-        let requests = visible.map(|request| show::request(state, Some(&asking), request, done.index)).collect();
+        let requests = visible.map(|request| to_proto::request(state, Some(&asking), request, done.index)).collect();
         Ok(v1::ListChangesResponse { requests, index: done.index })
     }
 
@@ -134,7 +134,7 @@ impl ChangesService {
         let (mut shown, after) = {
             // The call has succeeded, even if its token has been revoked since.
             let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
-            let shown = show::with_approvers(state, request, show::request(state, asking.as_ref(), request, done.index));
+            let shown = to_proto::with_approvers(state, request, to_proto::request(state, asking.as_ref(), request, done.index));
             let after = asking.and_then(|asking| state.after_admin_change(&asking, request));
             (shown, after.map(|state| Arc::new(View { state, chain: done.view.chain })))
         };

@@ -1,8 +1,8 @@
 //! Decrypts the values of a request, after the record of who sees them has committed.
 
 use crate::api::convert;
-use crate::api::reading::readables;
-use crate::api::writing::sealing;
+use crate::api::read::readables;
+use crate::api::write::sealing;
 use crate::request::{Caller, Done, Reply, ServiceContext};
 use node_core::status::Refused;
 use proto::v1;

@@ -5,12 +5,12 @@
 
 use super::{grants, identity, users, without_token};
 use crate::api::{leavers, warnings};
-use crate::authn::codes;
+use crate::authn::totp;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
-use node_core::engine::sealing::{WRAP_PREFIX, new_text};
+use node_core::engine::barrier::{WRAP_PREFIX, new_text};
 use node_core::status::Refused;
 use node_domain::identity::{
     Acceptance, Enrolment, IdentityCommand, Invite, Invitee, LoginCommand, User, Wrapped, user_principal,
@@ -82,7 +82,7 @@ impl InvitationsService {
     async fn lookup(&self, call: Call<v1::LookupInvitationRequest>) -> Reply<v1::LookupInvitationResponse> {
         let (caller, message) = self.0.receive_login(call, Operation::WrapLookup);
         let (link, user) = self.verified(&caller, &message, &message.token).await?;
-        let factor = user.totp.is_none().then(|| codes::draw(&self.0.sealing, &user.name)).transpose();
+        let factor = user.totp.is_none().then(|| totp::draw(&self.0.sealing, &user.name)).transpose();
         let factor = factor.map_err(|cause| Rejection::NodeFault(format!("cannot generate a second factor: {cause}")))?;
         let (totp_uri, enrolment) =
             factor.map(|new| (new.uri.to_string(), URL_SAFE_NO_PAD.encode(&new.sealed))).unwrap_or_default();
@@ -101,7 +101,7 @@ impl InvitationsService {
         let (caller, message) = self.0.receive_login(call, Operation::Unwrap);
         // Hashing a password is expensive, so the link is checked first.
         let (link, user) = self.verified(&caller, &message, &message.token).await?;
-        let recovery = if message.enrolment.is_empty() { Vec::new() } else { codes::recovery_codes(&self.0.sealing) };
+        let recovery = if message.enrolment.is_empty() { Vec::new() } else { totp::recovery_codes(&self.0.sealing) };
         let command = match self.acceptance(&caller, &user.name, &message, &recovery).await {
             Ok(acceptance) => LoginCommand::Invitation { hash: link.hash, acceptance: Some(Box::new(acceptance)) },
             Err(rejection) => LoginCommand::Flawed { operation: caller.operation, subject: link.about, rejection },
@@ -156,8 +156,8 @@ impl InvitationsService {
             let invalid = || Rejection::invalid("enrolment must be the value that a lookup returned for this user");
             let sealed = Bytes::from(URL_SAFE_NO_PAD.decode(&message.enrolment).map_err(|_| invalid())?);
             let steps =
-                codes::fitting_steps(sealing, name, &sealed, &message.code, self.0.authn.clock.now()).map_err(|_| invalid())?;
-            Some(Enrolment { sealed, recovery: recovery.iter().map(|code| codes::recovery_hash(sealing, code)).collect(), steps })
+                totp::fitting_steps(sealing, name, &sealed, &message.code, self.0.authn.clock.now()).map_err(|_| invalid())?;
+            Some(Enrolment { sealed, recovery: recovery.iter().map(|code| totp::recovery_hash(sealing, code)).collect(), steps })
         };
         let password = self.0.authn.passwords.hash(name.as_str(), &message.password, sealing.entropy(), caller.waiter()).await?;
         Ok(Acceptance { password, totp })

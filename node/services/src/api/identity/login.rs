@@ -1,28 +1,28 @@
 //! Logging in. What was shown is checked here, against this node's view; the decision checks that the view still stood.
 
 mod aws_iam;
-mod browsers;
-mod checked;
-mod directories;
+mod checked_login;
 mod groups;
 mod kubernetes;
+mod ldap;
+mod oidc;
 mod settings;
 mod statement;
 
 pub use aws_iam::AwsIamLogin;
-pub use browsers::ShownCode;
-pub use directories::ShownToDirectory;
+pub use ldap::ShownToDirectory;
+pub use oidc::ShownCode;
 
 use super::without_token;
 use crate::api::convert;
 use crate::authn::jwt_rules::JwtRules;
 use crate::authn::key_sets::{self, NotNow};
 use crate::authn::kubernetes::{Failure, check_not_stale};
-use crate::authn::turns::{LOGIN_DEADLINE, Unchecked, Waiter};
-use crate::authn::{certificate, codes, jwt};
+use crate::authn::queue::{LOGIN_DEADLINE, Unchecked, Waiter};
+use crate::authn::{certificate, jwt, totp};
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
-use checked::{Checked, is_reworded};
-use node_core::engine::sealing::new_token;
+use checked_login::{Checked, is_reworded};
+use node_core::engine::barrier::new_token;
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::identity::{FailedBy, Issuer, IssuerKeys, JwtLogin, LoginCommand, MachineLogin, OWN_KEYS, PasswordLogin};
@@ -116,7 +116,7 @@ impl LoginService {
         let now = self.0.authn.clock.now();
         let password_fits = self.0.authn.passwords.fits(&message.password, known, caller.waiter()).await?;
         let sealed = user.and_then(|user| user.totp.as_ref()).map(|totp| &totp.sealed);
-        let factor = codes::second_factor(&self.0.sealing, name, sealed, &message.code, now).map_err(|error| {
+        let factor = totp::second_factor(&self.0.sealing, name, sealed, &message.code, now).map_err(|error| {
             drop(Refused::fault("decrypt a second factor", &error));
             Rejection::NodeFault("a second factor could not be decrypted".into())
         })?;

@@ -3,7 +3,7 @@
 use super::{check_ttl, grants, identity, last_uses_of, show_grants};
 use crate::api::{convert, warnings};
 use crate::request::{Call, Done, Reply, ServiceContext, served};
-use node_core::engine::sealing::{SECRET_ID_PREFIX, new_text};
+use node_core::engine::barrier::{SECRET_ID_PREFIX, new_text};
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::identity::{IdentityCommand, IdentityState, Machine, SecretId, SecretIdTerms, SecretIdWish, machine_principal};

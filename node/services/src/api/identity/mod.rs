@@ -2,11 +2,11 @@
 
 mod cubbyhole;
 mod invitations;
-mod kept_claims;
+mod legacy_claims;
 mod login;
 mod machines;
-mod opening;
 pub(crate) mod roles;
+mod unwrap_once;
 mod users;
 mod wrapping;
 

@@ -2,7 +2,7 @@
 
 use super::{grants, identity, last_uses_of, show_grants};
 use crate::api::{convert, leavers, warnings};
-use crate::authn::codes;
+use crate::authn::totp;
 use crate::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -89,7 +89,7 @@ impl UsersService {
         let (digest, steps) = match pending {
             Some(pending) => {
                 let now = self.0.authn.clock.now();
-                let steps = codes::fitting_steps(&self.0.sealing, &name, &pending.sealed, &message.code, now);
+                let steps = totp::fitting_steps(&self.0.sealing, &name, &pending.sealed, &message.code, now);
                 let fault = |error| Rejection::NodeFault(Refused::fault("decrypt a second factor", &error).to_string());
                 (pending.digest, steps.map_err(fault)?)
             }
@@ -271,11 +271,11 @@ impl UsersService {
         let (caller, message) = self.0.receive_change(call, Operation::UserTotpEnrol);
         self.0.await_system_key(&caller).await?;
         let drawn = IdentityName::parse(&message.name).map_err(Rejection::from).and_then(|name| {
-            let drawn = codes::draw(&self.0.sealing, &name);
+            let drawn = totp::draw(&self.0.sealing, &name);
             Ok((name, drawn.map_err(|cause| Rejection::NodeFault(format!("cannot generate a second factor: {cause}")))?))
         });
         let command = drawn.as_ref().map_err(Clone::clone).map(|(name, new)| {
-            let recovery = new.recovery.iter().map(|code| codes::recovery_hash(&self.0.sealing, code)).collect();
+            let recovery = new.recovery.iter().map(|code| totp::recovery_hash(&self.0.sealing, code)).collect();
             identity(IdentityCommand::EnrolTotp(TotpWish { name: name.clone(), sealed: new.sealed.clone(), recovery }))
         });
         let done = self.0.submit(&caller, &message, command).await?;

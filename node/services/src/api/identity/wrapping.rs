@@ -2,7 +2,7 @@
 
 use super::{identity, without_token};
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
-use node_core::engine::sealing::{WRAP_PREFIX, new_text};
+use node_core::engine::barrier::{WRAP_PREFIX, new_text};
 use node_core::status::Refused;
 use node_domain::identity::{IdentityAnswer, IdentityCommand, LoginCommand, WrapWish, Wrapped};
 use node_domain::ids::{EnvironmentName, SecretId, TokenHash};

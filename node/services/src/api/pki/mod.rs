@@ -1,14 +1,14 @@
 //! Certificate authorities: their keys never leave the cluster, and each certificate is a record.
 
-mod bench;
-mod issuing;
-mod own;
-mod published;
+mod context;
+mod issue;
+mod issuers;
+mod public;
 pub(crate) mod roles;
-mod show;
-mod wishes;
+mod specs;
+mod to_proto;
 
-pub use published::Everybody;
+pub use public::Everybody;
 
 use crate::api::convert;
 use crate::api::listing::page_size;
@@ -98,7 +98,7 @@ impl PkiService {
     ) -> Reply<v1::PkiAuthority> {
         let (done, known) = self.ask(caller, message, ask).await?;
         let place = message.place()?;
-        Ok(show::authority(&place, &known, done.index))
+        Ok(to_proto::authority(&place, &known, done.index))
     }
 }
 
@@ -151,7 +151,7 @@ impl PkiService {
         let done = self.0.submit(&caller, &message, environment.clone().map(list)).await?;
         let environment = environment?;
         let asking = caller.asking(&done.view, caller.token_of_answer(&done.view)?);
-        let names = show::names(&done.view.state, &asking, &environment);
+        let names = to_proto::names(&done.view.state, &asking, &environment);
         Ok(v1::ListPkiResponse { names, index: done.index })
     }
 
@@ -162,7 +162,7 @@ impl PkiService {
             return Err(Rejection::not_found("certificate authority", &message.authority).into());
         }
         let place = message.place()?;
-        Ok(show::authority(&place, &known, done.index))
+        Ok(to_proto::authority(&place, &known, done.index))
     }
 
     async fn create(&self, call: Call<v1::CreatePkiRequest>) -> Reply<v1::CreatePkiResponse> {
@@ -250,7 +250,7 @@ impl PkiService {
         let mut fitting =
             after.map(|(_, signed)| signed).filter(|signed| !message.revoked || signed.revoked.is_some()).peekable();
         let certificates: Vec<_> =
-            fitting.by_ref().take(page_size(message.limit)).map(|signed| show::certificate(signed, 0)).collect();
+            fitting.by_ref().take(page_size(message.limit)).map(|signed| to_proto::certificate(signed, 0)).collect();
         let is_last = fitting.peek().is_none();
         let next_cursor = certificates.last().filter(|_| !is_last).map(|last| last.serial.clone()).unwrap_or_default();
         Ok(v1::ListCertificatesResponse { certificates, next_cursor, index: done.index })
@@ -280,7 +280,7 @@ impl PkiService {
     }
 
     async fn published(&self, call: Call<v1::PublishedRequest>) -> Reply<v1::PublishedResponse> {
-        published::answer(&self.0, call).await
+        public::answer(&self.0, call).await
     }
 }
 
@@ -294,7 +294,7 @@ impl PkiService {
         let (done, known) = self.ask(caller, message, ask).await?;
         let found = known.certificates.get(message.serial.as_str());
         let missing = || Rejection::not_found("certificate with serial", &message.serial);
-        Ok(show::certificate(found.ok_or_else(missing)?, done.index))
+        Ok(to_proto::certificate(found.ok_or_else(missing)?, done.index))
     }
 
     fn role<T: OfAuthority>(&self, message: &T, name: &str, known: &Authority, index: u64) -> Reply<v1::PkiRole> {

@@ -1,13 +1,13 @@
 //! Roles for certificates, between the contract and the domain.
 
-use super::{Place, wishes};
+use super::{Place, specs};
 use node_domain::Rejection;
 use node_domain::areas::pki::{NameRules, PkiKeyKind, PkiRole, SubjectPart, Usages};
 use node_domain::ids::PkiName;
 use proto::v1;
 
 pub(super) fn parse(message: &v1::PkiRole) -> Result<PkiRole, Rejection> {
-    let subject = wishes::subject(&message.subject)?;
+    let subject = specs::subject(&message.subject)?;
     if subject.contains_key(&SubjectPart::CommonName) || subject.contains_key(&SubjectPart::SerialNumber) {
         return Err(Rejection::invalid(
             "a role cannot set the common name or serial number: they are given in each certificate request",

@@ -3,8 +3,8 @@
 use super::{rotation, value_check, warnings};
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
-use crate::rotation::issuer::connect_issuer;
-use crate::rotation::outside::{administrator, connect, reach};
+use crate::rotation::key_issuer::connect_issuer;
+use crate::rotation::target::{administrator, connect, reach};
 use node_adapters::{Fault, KeyIssuer, Outside};
 use node_core::status::Refused;
 use node_domain::areas::offboarding::{ItemId, ItemKind};

@@ -5,7 +5,7 @@ pub(crate) mod copies;
 mod emergencies;
 pub(crate) mod schedules;
 mod seen_by;
-mod statuses;
+mod status;
 mod value_check;
 pub(crate) mod warnings;
 
@@ -25,7 +25,7 @@ use node_domain::rotation::{Phase, RotationCommand};
 use node_domain::secret::SecretType;
 use node_domain::{Answer, Command, Rejection, State, limits};
 use proto::v1;
-use statuses::{Wanted, page, show};
+use status::{Wanted, page, show};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use super::{OfKey, TransitService, transit};
 use crate::api::convert;
-use crate::api::writing::sealing;
+use crate::api::write::sealing;
 use crate::request::{Caller, Done};
 use crate::transit::{Backup, draw, from_base64, sealed};
 use bytes::Bytes;

@@ -2,26 +2,26 @@
 //!
 //! A use is a command like any other. When its record has committed, the node that took the request opens the key and does the work.
 
-mod importing;
+mod export;
+mod import;
+mod key_handle;
 mod keys;
-mod opening;
-pub(crate) mod show;
-mod taking;
-mod texts;
+mod operations;
+pub(crate) mod to_proto;
 mod usage;
 
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
-pub use importing::Bringing;
+pub use import::Bringing;
+use key_handle::Keyring;
+pub use key_handle::opened;
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::transit::{Deed, KEYS, TransitCommand, TransitKey};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
-use node_domain::quoting::prefix_or_placeholder;
+use node_domain::redaction::prefix_or_placeholder;
 use node_domain::{Answer, Command, Rejection, limits};
-use opening::Keyring;
-pub use opening::opened;
 use proto::v1;
 use std::sync::Arc;
 
@@ -75,7 +75,7 @@ impl TransitService {
 
     fn shown<T: OfKey>(&self, message: &T, done: &Done) -> Reply<v1::TransitKey> {
         let (environment, name, key) = known(message, done)?;
-        Ok(show::key(&environment, &name, &key, done.index))
+        Ok(to_proto::key(&environment, &name, &key, done.index))
     }
 
     /// Records a use of a key, by this version or the newest for 0, and hands over what it takes.
@@ -168,7 +168,7 @@ impl TransitService {
         let done = self.0.submit(&caller, &message, environment.clone().and_then(list)).await?;
         let environment = environment?;
         let token = caller.token_of_answer(&done.view)?;
-        let names = show::names(&done.view.state, &caller.asking(&done.view, token), &environment, &message.prefix);
+        let names = to_proto::names(&done.view.state, &caller.asking(&done.view, token), &environment, &message.prefix);
         Ok(v1::ListTransitKeysResponse { names, index: done.index })
     }
 

@@ -3,7 +3,7 @@
 //! Whether a ciphertext decrypts is known only after the work. So a caller who is allowed by this node's state has the work done first,
 //! and the record follows: `done`, or `refused` if nothing succeeded. No result is returned before the record has committed.
 
-use super::opening::Keyring;
+use super::key_handle::Keyring;
 use super::{OfKey, TransitService, transit};
 use crate::request::{Caller, Reply};
 use node_core::engine::View;

@@ -3,16 +3,15 @@
 //! Delivery comes first and the mark after it, so that a leader that dies in between leaves an alert that the next leader delivers
 //! again: at least once, never lost. What fails waits, longer each time, in the state, so that no leader forgets to wait.
 
-mod courier;
 mod link;
 mod oauth;
 mod pagerduty;
+mod sender;
 mod slack;
 pub mod target;
 mod teams;
 
 use crate::outgoing::Outgoing;
-use courier::{Courier, Letter};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use node_core::clock::Clock;
@@ -23,6 +22,7 @@ use node_domain::guard::{Alert, GuardUpkeep, Severity, Sink};
 use node_domain::ids::SinkName;
 use node_domain::{Command, State};
 use raft::Replica;
+use sender::{Courier, Letter};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;

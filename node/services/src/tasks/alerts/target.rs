@@ -3,7 +3,7 @@
 use super::oauth::OauthClient;
 use super::pagerduty;
 use node_core::engine::Sealing;
-use node_core::engine::sealing::SealingError;
+use node_core::engine::barrier::SealingError;
 use node_domain::Rejection;
 use node_domain::guard::{Sink, SinkKind};
 use node_domain::ids::SinkName;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::location;
 use crate::{
     exit::{Doing, Exit, Failure},
-    output::{coverage, people, table, time},
+    output::{coverage, display_names, table, time},
     settings::Session,
 };
 
@@ -148,7 +148,7 @@ fn write_table(out: &mut dyn Write, request: &v1::ListAccessRequest, entries: &[
         };
         for (what, source) in lines {
             let (from, until) = (time::local(entry.from_ms), time::local(entry.to_ms));
-            let name = people::label(&entry.name, &entry.display_name);
+            let name = display_names::label(&entry.name, &entry.display_name);
             let cells = [entry.kind.clone(), name, what, source, entry.conditions.join("; "), remarks(entry), from, until];
             rows.push(cells[..titles.len()].to_vec());
         }
@@ -202,7 +202,7 @@ pub(crate) fn entry_document(entry: &v1::AccessEntry) -> Value {
         "from": time::utc(entry.from_ms),
         "to": time::utc(entry.to_ms),
     });
-    people::with_name(document, &entry.display_name)
+    display_names::with_name(document, &entry.display_name)
 }
 
 pub(crate) fn rule_document(rule: &v1::AccessRule) -> Value {

@@ -9,7 +9,7 @@ use crate::{
     advice::environments,
     commands::{folder, located},
     exit::{Doing, Failure},
-    output::{coverage, people, table, time},
+    output::{coverage, display_names, table, time},
     settings::Session,
 };
 
@@ -43,12 +43,12 @@ impl Readers {
             let last = time::utc(reader.last_at_ms);
             let document =
                 json!({ "principal": reader.principal, "version": reader.version, "count": reader.count, "last": last });
-            people::with_name(document, &reader.display_name)
+            display_names::with_name(document, &reader.display_name)
         };
         let refused = |refused: &v1::RefusedReader| {
             let document =
                 json!({ "principal": refused.principal, "count": refused.count, "last": time::utc(refused.last_at_ms) });
-            people::with_name(document, &refused.display_name)
+            display_names::with_name(document, &refused.display_name)
         };
         let document = json!({
             "environment": request.environment,
@@ -64,7 +64,7 @@ impl Readers {
         session.out.show(&document, |out| {
             let read = answer.readers.iter().map(|reader| {
                 (
-                    people::label(&reader.principal, &reader.display_name),
+                    display_names::label(&reader.principal, &reader.display_name),
                     format!("v{}", reader.version),
                     reader.count,
                     reader.last_at_ms,
@@ -72,7 +72,7 @@ impl Readers {
             });
             let refused = answer.refused.iter().map(|refused| {
                 (
-                    people::label(&refused.principal, &refused.display_name),
+                    display_names::label(&refused.principal, &refused.display_name),
                     "refused".to_owned(),
                     refused.count,
                     refused.last_at_ms,
@@ -122,12 +122,12 @@ impl Seen {
         let documents: Vec<_> = secrets.iter().map(document).collect();
         let (counted_from, stated) = (time::utc(counted_from_ms), coverage::document(covered.as_ref()));
         let whole = json!({ "secrets": documents, "principals": principals, "counted_from": counted_from, "coverage": stated });
-        session.out.show(&people::with_names(whole, &display_names), |out| {
+        session.out.show(&display_names::with_names(whole, &display_names), |out| {
             let has_other_login = secrets.iter().any(|seen| !seen.principal.is_empty() && seen.principal != self.principal);
             let titles = &["ENVIRONMENT", "PATH", "VERSION", "TIMES", "LAST", "READ AS"][..if has_other_login { 6 } else { 5 }];
             let row = |seen: &v1::SeenSecret| {
                 let (version, last) = (format!("v{}", seen.version), time::local(seen.last_at_ms));
-                let login = people::one(&display_names, &seen.principal);
+                let login = display_names::one(&display_names, &seen.principal);
                 [seen.environment.clone(), seen.path.clone(), version, seen.count.to_string(), last, login]
                     .into_iter()
                     .take(titles.len())

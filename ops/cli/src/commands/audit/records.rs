@@ -5,18 +5,18 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use super::detail::summary;
-use super::lines::{self, LineFormat};
+use super::line_format::{self, LineFormat};
 use super::{location, search};
 use crate::{
     accessor,
     advice::environments,
     dev_session::offline_at_ms,
     exit::{Doing, Failure},
-    following::{resume, until_broken},
     journal::{hex, unhex},
     numbers::with_version,
-    output::{coverage, mask::harmless, people, table, time},
+    output::{coverage, display_names, mask::harmless, table, time},
     settings::Session,
+    stream_resume::{resume, until_broken},
 };
 
 /// Shows the newest records.
@@ -191,7 +191,7 @@ impl Query {
             unrestored: self.unrestored,
         };
         if let Some(format) = self.format {
-            return lines::print(session, request, format, self.detail, self.limit).await;
+            return line_format::print(session, request, format, self.detail, self.limit).await;
         }
         let (records, covered) = found(session, &request).await?;
         if !records.iter().any(search::is_success) {
@@ -303,7 +303,7 @@ fn row(record: &v1::AuditRecord) -> [String; 11] {
     [
         record.seq.to_string(),
         time::local(record.stamp_ms),
-        people::label(&record.actor, &record.actor_name),
+        display_names::label(&record.actor, &record.actor_name),
         record.operation.clone(),
         record.outcome.clone(),
         record.environment.clone(),

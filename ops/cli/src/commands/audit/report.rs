@@ -5,13 +5,13 @@
 
 mod approvals;
 mod catalog;
+mod cluster_state;
 mod counts;
 pub(super) mod folder;
 mod identities;
 mod model;
 pub(super) mod recount;
 mod render;
-mod stated;
 mod tables;
 mod verdict;
 
@@ -32,10 +32,10 @@ use crate::{
     settings::Session,
 };
 use catalog::{Catalog, Release};
+use cluster_state::Names;
 use counts::Counts;
 use folder::Folder;
 use render::Templates;
-use stated::Names;
 
 /// Proofs in one call. Each may need a file from the archive, so few fit into a deadline.
 const PROOFS_PER_CALL: usize = 8;
@@ -114,7 +114,7 @@ impl Report {
             summary.checks.push(approvals::fetch(&client, period_ms, (counts.oldest, checkpoint.last_seq)).await?);
         }
         let end_ms = if to_ms < checkpoint.signed_at_ms { to_ms.saturating_sub(1) } else { 0 };
-        let mut stated = stated::fetch(session, &summary, end_ms, &mut names).await?;
+        let mut stated = cluster_state::fetch(session, &summary, end_ms, &mut names).await?;
         let mut wanted: BTreeSet<u64> = catalog.questions.values().flat_map(|question| counts.evidence(question)).collect();
         wanted.extend([counts.oldest, checkpoint.last_seq]);
         if let Some(until) = self.until {
@@ -132,7 +132,7 @@ impl Report {
         let sources =
             model::Sources { catalog: &catalog, counts: &counts, records: &records, last: checkpoint.last_seq, stated: &stated };
         let mut report = sources.report();
-        report["names"] = stated::names_in(&report, &names);
+        report["names"] = cluster_state::names_in(&report, &names);
         folder.add(folder::CHECKPOINT, checkpoint.text.clone());
         folder.add(folder::KEYS, keys.text);
         templates.render(&report)?.into_iter().for_each(|(name, text)| folder.add(name, text));

@@ -15,9 +15,8 @@ use crate::{
     exit::{Doing, Exit, Failure},
     input, numbers,
     output::{
-        self,
+        self, display_names,
         mask::{harmless, harmless_lines},
-        people,
     },
     settings::Session,
 };
@@ -80,7 +79,7 @@ impl Approve {
                 "drill" => "This is a drill. Approve it?".to_owned(),
                 _ => format!(
                     "Have you confirmed with {} that this request is theirs?",
-                    harmless(&people::one(&request.display_names, &request.requester))
+                    harmless(&display_names::one(&request.display_names, &request.requester))
                 ),
             };
             confirm(session, &question)?;
@@ -99,7 +98,7 @@ pub(super) fn text_to_sign(request: &v1::BreakGlassRequest) -> Result<&str, Fail
         let failure = Failure::new(
             Exit::Denied,
             what,
-            format!("its approvers are {}", people::list(&request.display_names, &request.approvers)),
+            format!("its approvers are {}", display_names::list(&request.display_names, &request.approvers)),
         );
         return Err(failure.next("log in as yourself with `holdfast login NAME`"));
     }

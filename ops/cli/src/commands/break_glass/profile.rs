@@ -8,7 +8,7 @@ use super::status;
 use crate::{
     exit::{Cause, Doing, Failure},
     input,
-    output::{mask::harmless, people, table, time},
+    output::{display_names, mask::harmless, table, time},
     settings::Session,
 };
 
@@ -179,7 +179,7 @@ pub(super) fn with_advice(failure: Failure) -> Failure {
 
 fn threshold(profile: &v1::BreakGlassProfile) -> String {
     let approvers = profile.approvers.iter().map(|approver| &approver.name);
-    format!("{} of {}", profile.approvals, people::list(&profile.display_names, approvers))
+    format!("{} of {}", profile.approvals, display_names::list(&profile.display_names, approvers))
 }
 
 /// Whether the profile works while an identity provider is down, and what would make it work.
@@ -202,11 +202,11 @@ fn during_outage(profile: &v1::BreakGlassProfile) -> String {
 
 fn show(session: &Session, profile: &v1::BreakGlassProfile) -> Result<(), Failure> {
     let required = |is_required: bool| if is_required { "required" } else { "optional" }.to_owned();
-    let (names, author) = (&profile.display_names, people::one(&profile.display_names, &profile.updated_by));
+    let (names, author) = (&profile.display_names, display_names::one(&profile.display_names, &profile.updated_by));
     let mut facts = vec![
         ("profile", profile.name.clone()),
         ("description", profile.description.clone()),
-        ("requesters", people::list(names, &profile.requesters)),
+        ("requesters", display_names::list(names, &profile.requesters)),
         ("policies", profile.policies.join(", ")),
         ("may also", status::exceptions(profile.allow_permission_changes, profile.allow_lasting_credentials)),
         ("longest grant", time::span(profile.ttl_ms_max)),
@@ -215,14 +215,19 @@ fn show(session: &Session, profile: &v1::BreakGlassProfile) -> Result<(), Failur
         ("signature", required(profile.require_signature)),
         (
             "reviewers",
-            if profile.reviewers.is_empty() { "the approvers".to_owned() } else { people::list(names, &profile.reviewers) },
+            if profile.reviewers.is_empty() {
+                "the approvers".to_owned()
+            } else {
+                display_names::list(names, &profile.reviewers)
+            },
         ),
         ("review within", time::span(profile.review_within_ms)),
         ("outage", during_outage(profile)),
         ("version", format!("{}, by {author} at {}", profile.version, time::local(profile.updated_at_ms))),
     ];
     for approver in &profile.approvers {
-        facts.extend(approver.ssh_keys.iter().map(|key| ("key", format!("{}: {key}", people::one(names, &approver.name)))));
+        facts
+            .extend(approver.ssh_keys.iter().map(|key| ("key", format!("{}: {key}", display_names::one(names, &approver.name)))));
     }
     facts.extend(profile.warnings.iter().map(|warning| ("warning", warning.clone())));
     session.out.show(&document(profile), |out| table::facts(out, facts))
@@ -235,7 +240,7 @@ fn list(session: &Session, answer: &v1::ListBreakGlassProfilesResponse) -> Resul
     let profiles: Vec<_> = answer.profiles.iter().map(document).collect();
     session.out.show(&json!({ "profiles": profiles, "index": answer.index }), |out| {
         let row = |one: &v1::BreakGlassProfile| {
-            let (policies, requesters) = (one.policies.join(", "), people::list(&one.display_names, &one.requesters));
+            let (policies, requesters) = (one.policies.join(", "), display_names::list(&one.display_names, &one.requesters));
             [one.name.clone(), policies, time::span(one.ttl_ms_max), requesters, threshold(one), one.description.clone()]
         };
         table::rows(
@@ -268,7 +273,7 @@ fn document(profile: &v1::BreakGlassProfile) -> Value {
         "warnings": profile.warnings,
         "providers_needed": profile.providers_needed,
     });
-    people::with_names(document, &profile.display_names)
+    display_names::with_names(document, &profile.display_names)
 }
 
 #[cfg(test)]

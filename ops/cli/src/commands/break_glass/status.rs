@@ -7,8 +7,9 @@ use crate::{
     commands::audit::access::rule_document,
     exit::{Doing, Failure},
     output::{
+        display_names,
         mask::{harmless, harmless_lines},
-        people, time,
+        time,
     },
     settings::Session,
 };
@@ -48,8 +49,12 @@ fn approved_by(request: &Request) -> Vec<&str> {
 pub(super) fn summary(request: &Request) -> String {
     let name = format!("{} {}", if request.kind == "drill" { "drill" } else { "request" }, request.id);
     let (approved, names) = (approved_by(request), &request.display_names);
-    let approvers = people::list(names, &approved);
-    let by = if request.closed_by.is_empty() { String::new() } else { format!(" by {}", people::one(names, &request.closed_by)) };
+    let approvers = display_names::list(names, &approved);
+    let by = if request.closed_by.is_empty() {
+        String::new()
+    } else {
+        format!(" by {}", display_names::one(names, &request.closed_by))
+    };
     let why = if request.close_reason.is_empty() { String::new() } else { format!(": {}", request.close_reason) };
     harmless(&match request.state.as_str() {
         "pending" => {
@@ -59,10 +64,12 @@ pub(super) fn summary(request: &Request) -> String {
                 "{name} has {} of {} approvals{so_far}; waiting for {}",
                 approved.len(),
                 request.approvals_needed,
-                people::list(names, others)
+                display_names::list(names, others)
             )
         }
-        "approved" => format!("{name} is approved by {approvers}; {} can activate it", people::one(names, &request.requester)),
+        "approved" => {
+            format!("{name} is approved by {approvers}; {} can activate it", display_names::one(names, &request.requester))
+        }
         "active" if request.ends_at_ms == 0 => format!("{name} is active and does not expire"),
         "active" => format!("{name} is active until {}", time::local(request.ends_at_ms)),
         "ended" if request.kind == "drill" => {
@@ -71,7 +78,7 @@ pub(super) fn summary(request: &Request) -> String {
             format!("{name} is complete: {approvers} approved within {took}. Nothing was granted")
         }
         "ended" if by.is_empty() => format!("{name} has ended{why}"),
-        "reviewed" => format!("{name} was reviewed by {}", people::one(names, &request.reviewed_by)),
+        "reviewed" => format!("{name} was reviewed by {}", display_names::one(names, &request.reviewed_by)),
         "expired" => format!("{name} has expired{why}"),
         state => format!("{name} was {state}{by}{why}"),
     })
@@ -119,14 +126,14 @@ pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&
     let moment = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { format_time(stamp_ms) };
     let names = &request.display_names;
     let by = |stamp_ms: u64, who: &str| {
-        if who.is_empty() { moment(stamp_ms) } else { format!("{} by {}", moment(stamp_ms), people::one(names, who)) }
+        if who.is_empty() { moment(stamp_ms) } else { format!("{} by {}", moment(stamp_ms), display_names::one(names, who)) }
     };
     let is_open = matches!(request.state.as_str(), "pending" | "approved");
     let mut facts = vec![
         ("request", request.id.to_string()),
         ("kind", request.kind.clone()),
         ("state", state(request)),
-        ("requester", people::one(names, &request.requester)),
+        ("requester", display_names::one(names, &request.requester)),
         ("reason", request.reason.clone()),
         ("profile", request.profile.clone()),
         ("policies", request.policies.join(", ")),
@@ -134,7 +141,7 @@ pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&
         ("duration", if request.ttl_ms == 0 { String::new() } else { time::span(request.ttl_ms) }),
         ("requested", moment(request.requested_at_ms)),
         ("expires", if is_open { moment(request.expires_at_ms) } else { String::new() }),
-        ("approvers", people::list(names, &request.approvers)),
+        ("approvers", display_names::list(names, &request.approvers)),
     ];
     facts.extend(request.rules.iter().map(|rule| ("rule", rule.text.clone())));
     facts.extend(request.approvals.iter().map(|approval| {
@@ -153,7 +160,7 @@ pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&
         ("closed", by(request.closed_at_ms, &request.closed_by)),
         ("closed because", request.close_reason.clone()),
         ("cleaned up", moment(request.cleaned_up_at_ms)),
-        ("reviewers", if request.review_due_at_ms > 0 { people::list(names, &request.reviewers) } else { String::new() }),
+        ("reviewers", if request.review_due_at_ms > 0 { display_names::list(names, &request.reviewers) } else { String::new() }),
         ("review due", moment(request.review_due_at_ms)),
         ("reviewed", by(request.reviewed_at_ms, &request.reviewed_by)),
         ("review notes", request.review_notes.clone()),
@@ -215,5 +222,5 @@ pub(super) fn document(request: &Request) -> Value {
         "review_notes": request.review_notes,
         "allowed_actions": request.allowed_actions,
     });
-    people::with_names(document, &request.display_names)
+    display_names::with_names(document, &request.display_names)
 }

@@ -9,7 +9,7 @@ use crate::{
     commands::approvals::{changed_fields, progress},
     documents::node::{Kind, Node},
     exit::Failure,
-    output::{mask::harmless, people, table, time},
+    output::{display_names, mask::harmless, table, time},
     settings::Session,
     value::Plain,
 };
@@ -55,7 +55,7 @@ pub(super) fn list(session: &Session, answer: &v1::ListChangesResponse) -> Resul
             [
                 request.id.to_string(),
                 request.state.clone(),
-                people::one(&request.display_names, &request.requested_by),
+                display_names::one(&request.display_names, &request.requested_by),
                 progress(&request.display_names, &request.approved_by, request.approvals_needed),
                 request.summary.clone(),
             ]
@@ -100,7 +100,7 @@ fn write_next_step(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Resu
 
 fn approvers(request: &v1::ChangeRequest) -> String {
     const SHOWN: usize = 10;
-    let first = people::list(&request.display_names, request.approvers.iter().take(SHOWN));
+    let first = display_names::list(&request.display_names, request.approvers.iter().take(SHOWN));
     match request.approvers.len() {
         // A server of an earlier release sends neither approvers nor consequences.
         0 if request.state == "open" && !request.consequences.is_empty() => "no known login".to_owned(),
@@ -139,11 +139,11 @@ fn facts(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
             ("rule before", request.rule_before.as_ref().map(rule_text).unwrap_or_default()),
             ("rule after", request.rule_after.as_ref().map(rule_text).or(removed).unwrap_or_default()),
             ("reason", request.reason.clone()),
-            ("requested by", people::one(names, &request.requested_by)),
+            ("requested by", display_names::one(names, &request.requested_by)),
             ("approvals", progress(names, &request.approved_by, request.approvals_needed)),
             ("can approve", approvers(request)),
-            ("no longer valid", people::list(names, &request.lapsed_approvals)),
-            ("closed by", people::one(names, &request.closed_by)),
+            ("no longer valid", display_names::list(names, &request.lapsed_approvals)),
+            ("closed by", display_names::one(names, &request.closed_by)),
             ("rejected because", request.rejection_reason.clone()),
             (
                 "approve and apply by",
@@ -212,5 +212,5 @@ fn document(request: &v1::ChangeRequest) -> Value {
         "expires": time::utc(request.expires_at_ms),
         "index": request.index,
     });
-    people::with_names(document, &request.display_names)
+    display_names::with_names(document, &request.display_names)
 }

@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 use super::kit_node::{KitNode, next_id};
 use crate::{
     commands::{new_node::NewNode, token::new_private_file, unwrap},
-    documents::{toml, typed},
+    documents::{deserialize, toml},
     exit::{Doing, Exit, Failure},
     node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS, SETUP_CODE},
     numbers,
@@ -293,7 +293,7 @@ struct Addresses {
 pub(crate) fn guest(settings: &[u8]) -> Result<v1::AddLearnerRequest, String> {
     let text = std::str::from_utf8(settings).map_err(|_| format!("{SETTINGS} is not text"))?;
     let Settings { node, listen, advertise } =
-        toml::read(text).and_then(typed::of).map_err(|flaw| format!("{SETTINGS}: {flaw}"))?;
+        toml::read(text).and_then(deserialize::of).map_err(|flaw| format!("{SETTINGS}: {flaw}"))?;
     let address = |name: &str, told: Option<String>, heard: Option<String>| {
         let address = told.or(heard).ok_or_else(|| format!("{SETTINGS} does not set listen.{name}"))?;
         if address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified()) {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     exit::{Doing, Failure},
-    output::{mask::harmless, people},
+    output::{display_names, mask::harmless},
     settings::Session,
 };
 
@@ -25,7 +25,7 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
             return writeln!(out, "no two logins look like one person's");
         }
         for (at, pair) in pairs.iter().enumerate() {
-            let [first, second] = pair.logins.each_ref().map(|login| people::label(&login.principal, &login.display_name));
+            let [first, second] = pair.logins.each_ref().map(|login| display_names::label(&login.principal, &login.display_name));
             let gap = if at == 0 { "" } else { "\n" };
             writeln!(out, "{gap}{}", harmless(&format!("{first} and {second}: {}", pair.reason)))?;
             writeln!(out, "  one person:  {}", harmless(&pair.link_command()))?;
@@ -80,10 +80,9 @@ impl Pair {
     }
 
     fn document(&self) -> Value {
-        let [first, second] = self
-            .logins
-            .each_ref()
-            .map(|login| people::with_name(json!({ "principal": login.principal, "entity": login.entity }), &login.display_name));
+        let [first, second] = self.logins.each_ref().map(|login| {
+            display_names::with_name(json!({ "principal": login.principal, "entity": login.entity }), &login.display_name)
+        });
         json!({
             "first": first,
             "second": second,

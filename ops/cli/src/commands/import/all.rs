@@ -1,7 +1,7 @@
 //! `holdfast import --all`. Each item is compared with the cluster before it is written, so a second run completes an interrupted one.
 
-mod numbers;
 mod secret;
+mod version_map;
 
 use std::collections::BTreeMap;
 

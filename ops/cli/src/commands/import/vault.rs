@@ -3,15 +3,15 @@
 //! Everything is looked at twice: to tell what would be done, and to do it. Names are walked through, never gathered, and nothing is kept
 //! of what was written: the two sides are compared each time, so an import can be repeated, and goes on where another one ended.
 
+mod api;
+mod auth_objects;
 mod differences;
-mod documents;
-mod ledger;
+mod metadata;
 mod mounts;
+mod report;
 mod secrets;
-mod server;
 mod source;
 mod target;
-mod versions;
 
 use std::{
     cell::RefCell,
@@ -22,11 +22,11 @@ use clap::Args;
 use futures::stream::{FuturesUnordered, StreamExt};
 
 use self::{
-    documents::{Documents, Kind},
-    ledger::{Fate, Ledger},
+    api::{Name, Server, Trouble},
+    auth_objects::{Documents, Kind},
     mounts::{Area, Content, Found},
+    report::{Fate, Ledger},
     secrets::{Outlook, Secrets},
-    server::{Name, Server, Trouble},
     source::{Origin, Source},
     target::Target,
 };

@@ -6,7 +6,7 @@ use proto_client::{Client, v1};
 
 use crate::{
     exit::{Doing, Exit},
-    output::people::Names,
+    output::display_names::Names,
 };
 
 /// What the audit log says.

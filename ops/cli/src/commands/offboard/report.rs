@@ -9,7 +9,7 @@ use super::{checklist::Checklist, reads::Reads};
 use crate::{
     commands::exposure,
     exit::Failure,
-    output::{coverage, people, table, time},
+    output::{coverage, display_names, table, time},
     settings::Session,
 };
 
@@ -141,7 +141,7 @@ impl Report {
         }
         let read = |(principal, secret): &(String, v1::SeenSecret)| {
             let (place, version) = (format!("{}:{}", secret.environment, secret.path), format!("v{}", secret.version));
-            [place, version, people::one(&self.reads.names, principal), time::local(secret.last_at_ms)]
+            [place, version, display_names::one(&self.reads.names, principal), time::local(secret.last_at_ms)]
         };
         writeln!(out)?;
         table::rows(out, &["SECRET", "VERSION", "READ AS", "LAST READ"], self.reads.secrets.iter().map(read))
@@ -175,6 +175,6 @@ impl Report {
             "reads_error": self.reads.error,
             "other_readers": self.other_readers,
         });
-        people::with_name(document, &self.inventory.display_name)
+        display_names::with_name(document, &self.inventory.display_name)
     }
 }

@@ -9,7 +9,7 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::json;
 
-use super::{Seal, Standing, secrets, standings};
+use super::{Seal, Standing, seal_input, standings};
 use crate::{
     commands::token::new_private_file,
     exit::{Doing, Exit, Failure},
@@ -33,9 +33,9 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
         return Err(Failure::usage("no node address is known", "none is configured", "give --addr for every node"));
     };
     check_uninitialized(&standings(&nodes).await)?;
-    let setup_code = secrets::setup_code(session, setup_code.as_deref())?;
-    let passphrase = if seal.passphrase { secrets::ask_new_passphrase()? } else { Default::default() };
-    let key_file = seal.key_file.as_deref().map(secrets::NewKeyFile::create).transpose()?;
+    let setup_code = seal_input::setup_code(session, setup_code.as_deref())?;
+    let passphrase = if seal.passphrase { seal_input::ask_new_passphrase()? } else { Default::default() };
+    let key_file = seal.key_file.as_deref().map(seal_input::NewKeyFile::create).transpose()?;
     let request = v1::InitRequest {
         shares: seal.shares.unwrap_or(0),
         threshold: seal.threshold.unwrap_or(0),
@@ -46,7 +46,7 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
         setup_code: String::clone(&setup_code),
     };
     let made = first.client()?.seal().init(request).await.doing(|| format!("initialize the cluster on {first}"));
-    let made = made.map_err(secrets::about_setup_code)?;
+    let made = made.map_err(seal_input::about_setup_code)?;
     if let Some(file) = key_file {
         file.write(&made.key_file)?;
     }

@@ -5,7 +5,7 @@ use proto_client::v1;
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use super::{Seal, secrets};
+use super::{Seal, seal_input};
 use crate::{
     commands::confirm,
     exit::{Doing, Failure},
@@ -37,11 +37,11 @@ impl Rekey {
             // One of them is a KMS key, so a root token is enough: the shares may be what was lost.
             Vec::new()
         } else {
-            secrets::ask_current(&status.seal_kind, status.seal_threshold)?
+            seal_input::ask_current(&status.seal_kind, status.seal_threshold)?
         };
         let seal = self.seal;
-        let passphrase = if seal.passphrase { secrets::ask_new_passphrase()? } else { Default::default() };
-        let key_file = seal.key_file.as_deref().map(secrets::NewKeyFile::create).transpose()?;
+        let passphrase = if seal.passphrase { seal_input::ask_new_passphrase()? } else { Default::default() };
+        let key_file = seal.key_file.as_deref().map(seal_input::NewKeyFile::create).transpose()?;
         let request = v1::RekeyRequest {
             current: current.iter().map(|text| String::clone(text)).collect(),
             shares: seal.shares.unwrap_or(0),
@@ -74,7 +74,7 @@ impl Rekey {
         if !made.shares.is_empty() && !self.no_verify {
             to_stderr("The old shares are still active. Enter the new ones to confirm that they were written down:");
             for number in 1..=seal.threshold.unwrap_or(0) {
-                proof.push(secrets::ask(&format!("new share {number} of {}", seal.threshold.unwrap_or(0)))?);
+                proof.push(seal_input::ask(&format!("new share {number} of {}", seal.threshold.unwrap_or(0)))?);
             }
         }
         let request = v1::ConfirmRekeyRequest {

@@ -7,7 +7,7 @@ use proto_client::v1;
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use super::secrets;
+use super::seal_input;
 use crate::{
     commands::token,
     exit::{Doing, Exit, Failure},
@@ -32,7 +32,7 @@ pub(crate) struct Root {
 impl Root {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let current = secrets::ask_proof(&client, self.kms).await?;
+        let current = seal_input::ask_proof(&client, self.kms).await?;
         let made = client.seal().root_token(v1::RootTokenRequest { current, ttl_ms: self.ttl }).await;
         let made = made.doing(|| "generate a root token".to_owned())?;
         let text = Zeroizing::new(made.token);

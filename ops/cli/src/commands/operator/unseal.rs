@@ -7,7 +7,7 @@ use clap::Args;
 use proto_client::v1;
 use zeroize::Zeroizing;
 
-use super::{Standing, secrets, show, standings};
+use super::{Standing, seal_input, show, standings};
 use crate::{
     exit::{Doing, Exit, Failure},
     input,
@@ -80,9 +80,9 @@ impl Unseal {
         let mut sealed = standings.iter().filter_map(|(_, standing)| standing.as_ref().ok());
         let kind = sealed.find(|status| status.phase == "sealed").map_or("", |status| status.kind.as_str());
         match kind {
-            "shamir" => Ok(v1::UnsealRequest { share: plain(secrets::ask("share")?), ..empty }),
-            "passphrase" => Ok(v1::UnsealRequest { passphrase: plain(secrets::ask("passphrase")?), ..empty }),
-            "key-file" => Ok(v1::UnsealRequest { key_file: plain(secrets::ask("contents of the key file")?), ..empty }),
+            "shamir" => Ok(v1::UnsealRequest { share: plain(seal_input::ask("share")?), ..empty }),
+            "passphrase" => Ok(v1::UnsealRequest { passphrase: plain(seal_input::ask("passphrase")?), ..empty }),
+            "key-file" => Ok(v1::UnsealRequest { key_file: plain(seal_input::ask("contents of the key file")?), ..empty }),
             // Nothing can be given: the service that keeps the seal key is asked, now.
             kind if super::is_kms(kind) => Ok(v1::UnsealRequest { service: true, ..empty }),
             other => Err(Failure::usage(

@@ -10,7 +10,7 @@ use super::{rule, simulate};
 use crate::{
     commands::confirm,
     exit::{Doing, Exit, Failure},
-    output::{self, coverage, people, table, time},
+    output::{self, coverage, display_names, table, time},
     settings::Session,
 };
 
@@ -106,7 +106,7 @@ fn write(out: &mut dyn Write, review: &v1::AccessReview, checked: &[Checked<'_>]
     let rows = review.principals.iter().flat_map(|access| {
         access.unused.iter().map(move |unused| {
             let [_, environment, path, capabilities, _] = rule::cells(&unused.rule.clone().unwrap_or_default());
-            let holder = people::one(&review.display_names, &access.principal);
+            let holder = display_names::one(&review.display_names, &access.principal);
             [holder, access.requests.to_string(), unused.policy.clone(), environment, path, capabilities]
         })
     });
@@ -154,7 +154,7 @@ fn document(review: &v1::AccessReview, checked: &[Checked<'_>]) -> Value {
         "unattributed": review.unattributed,
         "index": review.index,
     });
-    people::with_names(document, &review.display_names)
+    display_names::with_names(document, &review.display_names)
 }
 
 fn proposal_document((proposal, simulated): &Checked<'_>) -> Value {

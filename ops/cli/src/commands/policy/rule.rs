@@ -191,7 +191,7 @@ pub(crate) fn document(rule: &v1::Rule) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::documents::typed;
+    use crate::documents::deserialize;
 
     #[test]
     fn what_a_policy_does_not_know_is_refused_by_name() {
@@ -208,10 +208,10 @@ mod tests {
             ("  deny: true\n  when: {mfa: false}\n", "line 6, column 9: the condition is empty"),
         ];
         for (more, named) in cases {
-            let flaw = typed::read::<Document>(&format!("{rule}{more}")).err().unwrap().to_string();
+            let flaw = deserialize::read::<Document>(&format!("{rule}{more}")).err().unwrap().to_string();
             assert!(flaw.starts_with(named), "{flaw}");
         }
-        assert!(typed::read::<Document>(rule).is_ok());
+        assert!(deserialize::read::<Document>(rule).is_ok());
         assert!(Rule::parse_allow("staging:db").is_err());
         assert_eq!(Rule::parse_allow("staging: db/*: read, list"), Rule::parse_allow("staging:db/*:read,list"));
     }

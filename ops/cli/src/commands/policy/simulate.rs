@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{document_of, proposed};
 use crate::{
     exit::{Doing, Failure},
-    output::{coverage, people, table},
+    output::{coverage, display_names, table},
     settings::Session,
 };
 
@@ -73,11 +73,11 @@ fn caveats(answer: &v1::SimulatePolicyResponse) -> Vec<String> {
     told.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect()
 }
 
-fn row(change: &v1::SimulatedChange, names: &people::Names) -> [String; 7] {
+fn row(change: &v1::SimulatedChange, names: &display_names::Names) -> [String; 7] {
     [
         verdict(change).to_owned(),
         change.count.to_string(),
-        people::one(names, &change.actor),
+        display_names::one(names, &change.actor),
         change.operation.clone(),
         change.environment.clone(),
         change.subject.clone(),
@@ -118,7 +118,7 @@ pub(super) fn document(answer: &v1::SimulatePolicyResponse) -> Value {
         "not_listed": answer.not_listed,
         "coverage": coverage::document(answer.coverage.as_ref()),
     });
-    people::with_names(document, &answer.display_names)
+    display_names::with_names(document, &answer.display_names)
 }
 
 #[cfg(test)]

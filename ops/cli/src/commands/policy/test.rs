@@ -11,7 +11,7 @@ use crate::{
     accessor,
     advice::environments,
     exit::{Doing, Exit, Failure},
-    output::{people, table, time},
+    output::{display_names, table, time},
     resolver::check_text,
     settings::Session,
 };
@@ -142,7 +142,7 @@ fn verdict(judgement: &v1::Judgement) -> &'static str {
 fn whose(judgement: &v1::Judgement) -> String {
     match judgement.accessor.as_str() {
         "" => String::new(),
-        accessor => format!(" {} ({accessor})", people::label(&judgement.principal, &judgement.display_name)),
+        accessor => format!(" {} ({accessor})", display_names::label(&judgement.principal, &judgement.display_name)),
     }
 }
 
@@ -196,7 +196,7 @@ fn document(answer: &v1::TestPolicyResponse, with_rules: bool) -> Value {
             document["rules"] = judgement.considered.iter().map(considered).collect();
             document["left_out"] = json!(judgement.left_out);
         }
-        people::with_name(document, &judgement.display_name)
+        display_names::with_name(document, &judgement.display_name)
     };
     json!({ "judgements": answer.judgements.iter().map(judgement).collect::<Vec<_>>(), "policies": answer.policies })
 }

@@ -7,7 +7,7 @@ use super::now;
 use crate::{
     commands::secrets,
     exit::{Doing, Failure},
-    output::{mask::harmless, people, time},
+    output::{display_names, mask::harmless, time},
     settings::Session,
 };
 
@@ -33,7 +33,7 @@ pub(super) async fn reject(session: &Session, id: u64, reason: String) -> Result
 pub(super) fn sentence(emergency: &v1::Emergency) -> String {
     let v1::Emergency { id, environment, paths, asked_by, reason, .. } = emergency;
     // A line break in it could forge a line of its own.
-    let (reason, asked_by) = (harmless(reason), harmless(&people::label(asked_by, &emergency.display_name)));
+    let (reason, asked_by) = (harmless(reason), harmless(&display_names::label(asked_by, &emergency.display_name)));
     let missing = (emergency.approvals as usize).saturating_sub(emergency.approved_by.len()).max(1);
     let people = if missing == 1 { "another person".to_owned() } else { format!("{missing} other people") };
     let (count, until) = (secrets(paths.len()), time::local(emergency.expires_at_ms));
@@ -55,5 +55,5 @@ pub(super) fn document(emergency: &v1::Emergency) -> Value {
         "approved_by": emergency.approved_by,
         "approvals": emergency.approvals,
     });
-    people::with_name(document, &emergency.display_name)
+    display_names::with_name(document, &emergency.display_name)
 }

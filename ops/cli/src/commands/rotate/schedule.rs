@@ -5,9 +5,9 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use super::{
-    drawn::{self, Drawn},
+    generator::{self, Drawn},
+    timing::{self, When},
     update::{self, Setting},
-    when::{self, When},
 };
 use crate::{
     commands::{offboard, route, within},
@@ -84,7 +84,7 @@ pub(crate) struct Put {
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
     /// Start rotations only in this window: days, hours or both.
-    #[arg(long, value_name = "DAYS HOURS", value_parser = when::window)]
+    #[arg(long, value_name = "DAYS HOURS", value_parser = timing::window)]
     window: Option<v1::MaintenanceWindow>,
     /// What happens to the old value: immediate, graceful or two-users (default: graceful).
     #[arg(long)]
@@ -193,7 +193,7 @@ fn check_folder_connection(schedule: &v1::Schedule, known: &[v1::Schedule]) -> R
 
 /// The version and main options of a schedule.
 fn summary(schedule: &v1::Schedule) -> String {
-    let mut text = format!("v{}: {}, {}", schedule.version, when::words(schedule.when.as_ref()), schedule.strategy);
+    let mut text = format!("v{}: {}, {}", schedule.version, timing::words(schedule.when.as_ref()), schedule.strategy);
     if !schedule.connection.is_empty() {
         text += &format!(", through connection {}", schedule.connection);
     }
@@ -210,8 +210,8 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
         let row = |schedule: &v1::Schedule| {
             [
                 target(&schedule.path, &schedule.folder, &schedule.r#type),
-                when::words(schedule.when.as_ref()),
-                schedule.window.as_ref().map(when::window_words).unwrap_or_default(),
+                timing::words(schedule.when.as_ref()),
+                schedule.window.as_ref().map(timing::window_words).unwrap_or_default(),
                 schedule.time_zone.clone(),
                 schedule.strategy.clone(),
                 schedule.connection.clone(),
@@ -244,7 +244,7 @@ fn document(schedule: &v1::Schedule) -> Value {
         "path": schedule.path,
         "folder": schedule.folder,
         "type": schedule.r#type,
-        "when": when::document(schedule.when.as_ref()),
+        "when": timing::document(schedule.when.as_ref()),
         "time_zone": schedule.time_zone,
         "window": schedule.window.as_ref().map(window),
         "strategy": schedule.strategy,
@@ -253,7 +253,7 @@ fn document(schedule: &v1::Schedule) -> Value {
         "connection": schedule.connection,
         "user": schedule.user,
         "second_user": schedule.second_user,
-        "generator": schedule.generator.as_ref().map(drawn::document),
+        "generator": schedule.generator.as_ref().map(generator::document),
         "version": schedule.version,
         "updated": time::utc(schedule.updated_at_ms),
         "owner": schedule.owner,

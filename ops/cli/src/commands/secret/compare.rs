@@ -13,7 +13,7 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use self::operands::{Operand, counterpart, read_file};
-use super::difference::{Change, changes, read, write_changes};
+use super::diff::{Change, changes, read, write_changes};
 use crate::{
     commands::{bulk, folder_of, located, location::Location, permissions::may_each},
     exit::{Exit, Failure},

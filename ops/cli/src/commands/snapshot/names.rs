@@ -4,7 +4,7 @@ use proto_client::v1;
 use serde_json::json;
 use storage_backup::{Entry, SnapshotName, Store};
 
-use super::{existing, refused, set_of, show};
+use super::{existing, list, refused, set_of};
 use crate::{
     exit::{Doing, Exit, Failure},
     settings::Session,
@@ -82,7 +82,7 @@ pub(super) async fn unname(session: &Session, from: Option<&str>, name: &str) ->
 pub(super) async fn find(session: &Session, name: &str) -> Result<Entry, Failure> {
     let named = list(session, None).await?.into_iter().find(|known| known.name == name).ok_or_else(|| unknown(name))?;
     let answer = session.client().await?.snapshots().list(v1::ListSnapshotsRequest {}).await;
-    let entries = show::entries(&answer.doing(|| "list snapshots".to_owned())?.entries)?;
+    let entries = list::entries(&answer.doing(|| "list snapshots".to_owned())?.entries)?;
     let missing =
         || Failure::new(Exit::NotFound, format!("cannot find the snapshot {name}"), format!("{} is missing", named.file));
     entries.into_iter().find(|entry| entry.file == named.file).ok_or_else(missing)

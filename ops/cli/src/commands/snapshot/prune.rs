@@ -6,7 +6,7 @@ use proto_client::v1;
 use serde_json::json;
 use storage_backup::{Entry, Keep, Restorable};
 
-use super::{existing, refused, restorable, show};
+use super::{existing, list, refused, restorable};
 use crate::{
     commands::confirm,
     exit::{Doing, Exit, Failure},
@@ -33,7 +33,7 @@ pub(super) async fn run(session: &Session, prune: &Prune) -> Result<(), Failure>
     let document =
         json!({ "place": place, "dry_run": prune.dry_run, "bytes": bytes, "snapshots": gone, "restorable": restorable });
     session.out.show(&document, |out| {
-        show::rows(out, &gone)?;
+        list::rows(out, &gone)?;
         let word = if prune.dry_run { "would be deleted from" } else { "deleted from" };
         writeln!(out, "{} snapshots, {bytes} bytes {word} {place}", gone.len())?;
         restorable.iter().try_for_each(|restorable| writeln!(out, "{restorable}"))
@@ -78,5 +78,5 @@ async fn there(session: &Session, prune: &Prune) -> Result<Pruned, Failure> {
         request.dry_run = false;
         answer = client.snapshots().prune(request).await.doing(|| "delete snapshots".to_owned())?;
     }
-    Ok((answer.place, show::entries(&answer.entries)?, answer.restorable.map(restorable::from_message)))
+    Ok((answer.place, list::entries(&answer.entries)?, answer.restorable.map(restorable::from_message)))
 }

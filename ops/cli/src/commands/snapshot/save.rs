@@ -12,7 +12,7 @@ use serde_json::json;
 use storage_backup::{BackupSet, Entry, Plan, RealDisk, Store, Wanted, check_entry};
 use storage_crypto::hex;
 
-use super::{at_home, names, refused, set_of, show};
+use super::{at_home, list, names, refused, set_of};
 use crate::{
     exit::{Doing, Exit, Failure},
     settings::Session,
@@ -26,7 +26,7 @@ pub(super) async fn there(session: &Session, incremental: bool, name: Option<&st
     let client = session.client_for_long_calls().await?;
     let answer = client.snapshots().save_to_store(v1::SaveToStoreRequest { incremental }).await;
     let answer = answer.doing(|| "save a snapshot".to_owned())?;
-    let entry = show::entries(&[answer.entry])?.remove(0);
+    let entry = list::entries(&[answer.entry])?.remove(0);
     if let Some(name) = name {
         names::put(session, None, name, &entry.file).await?;
     }

@@ -2,7 +2,7 @@
 
 mod authorities;
 mod clients;
-mod outside;
+mod external;
 
 use super::access::section;
 use super::finding::Kind;
@@ -18,13 +18,13 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
         survey.findings.extend(clients::secret_ids(viewer));
     }
     if section(inputs, &[Kind::Credential], ("logins", Capability::Identities), survey) {
-        survey.findings.extend(outside::credentials(viewer));
+        survey.findings.extend(external::credentials(viewer));
     }
     if section(inputs, &[Kind::CaExpiring], ("CAs", Capability::Audit), survey) {
-        survey.findings.extend(outside::login_authorities(viewer));
+        survey.findings.extend(external::login_authorities(viewer));
         for home in viewer.state().environments() {
             survey.findings.extend(authorities::expiring(viewer, &home.about.name));
-            survey.findings.extend(outside::trusted_authorities(viewer, &home.about.name));
+            survey.findings.extend(external::trusted_authorities(viewer, &home.about.name));
         }
     }
 }

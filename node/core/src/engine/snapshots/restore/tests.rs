@@ -1,12 +1,12 @@
 //! A node that serves staged values before its databases are filled.
 
 use super::Snapshots;
-use crate::ambient::Ambient;
+use crate::engine::applied_state::{Standing, values_in};
 use crate::engine::materializer::{Applied, Materializer};
-use crate::engine::standing::{Standing, values_in};
 use crate::engine::stores::{Home, Stores};
 use crate::engine::values::{Row, ValueKey, Values};
 use crate::engine::{Published, View};
+use crate::platform::Ambient;
 use crate::testing::{World, world};
 use node_domain::ids::EnvironmentName;
 use node_domain::sealed::Payload;

@@ -3,7 +3,7 @@
 use super::holder::Holder;
 use super::requests::check_fresh;
 use crate::areas::administration::{AdminChange, AdminRequest, DELEGATION_TTL_MS, Grantee, PolicyEdit};
-use crate::decide::two_people::logins;
+use crate::decide::two_person::logins;
 use crate::identity::Grants;
 use crate::ids::{PolicyName, PrincipalName};
 use crate::policy::{Asking, Capability, PolicyView, Rule};

@@ -1,8 +1,8 @@
 //! Granting policies and confirming logins. `requests` has the rules for doing so with a second person's approval.
 
-mod authority;
 mod confirmation;
 mod consequences;
+mod delegation;
 mod edits;
 mod grants;
 mod holder;

@@ -5,7 +5,7 @@ use super::{confirmation, edits, grants};
 use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
 use crate::areas::changes::ChangeRequest;
 use crate::decide::areas::people;
-use crate::decide::two_people::next_login;
+use crate::decide::two_person::next_login;
 use crate::decide::{Desk, FOUNDER};
 use crate::event::Event;
 use crate::identity::user_principal;

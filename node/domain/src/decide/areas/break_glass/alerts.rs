@@ -3,7 +3,7 @@
 use proto_time::duration::single_unit;
 
 use crate::areas::break_glass::{AccessRequest, RequestKind};
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::state::State;
@@ -11,12 +11,12 @@ use crate::state::State;
 /// An alert about a request or its grant.
 pub(super) fn of_request(state: &State, request: &AccessRequest, severity: Severity, step: &str, text: &str) -> Option<Event> {
     let drill = if request.kind == RequestKind::Drill { "Drill: " } else { "" };
-    notice::alert(state, AlertKind::BreakGlass, severity, &subject(request, step), format!("{drill}{text}"))
+    alerts::alert(state, AlertKind::BreakGlass, severity, &subject(request, step), format!("{drill}{text}"))
 }
 
 /// An alert about the review of a grant.
 pub(super) fn of_review(state: &State, request: &AccessRequest, severity: Severity, step: &str, text: &str) -> Option<Event> {
-    notice::alert(state, AlertKind::BreakGlassReview, severity, &subject(request, step), text)
+    alerts::alert(state, AlertKind::BreakGlassReview, severity, &subject(request, step), text)
 }
 
 /// Asks the approvers to decide. The reason comes last, so that a long one does not push out the command.

@@ -2,7 +2,7 @@
 
 use super::{readiness, recorded};
 use crate::areas::break_glass::{BreakGlassEvent, Profile, Requester, profile_path};
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::decide::{Answer, Decided, Desk, quota};
 use crate::guard::{AlertKind, Severity};
 use crate::ids::IdentityName;
@@ -27,7 +27,7 @@ pub(super) fn put(desk: &Desk<'_>, profile: &Profile) -> Decided {
     check_people(desk, &profile)?;
     let text = format!("{who} wrote version {version} of the break-glass profile {name}");
     let alert =
-        notice::alert(state, AlertKind::BreakGlass, Severity::Warning, &format!("break-glass profile {name} v{version}"), text);
+        alerts::alert(state, AlertKind::BreakGlass, Severity::Warning, &format!("break-glass profile {name} v{version}"), text);
     let put = recorded(BreakGlassEvent::ProfilePut { subject: profile_path(name.as_str()), profile: Arc::new(profile) });
     Ok((std::iter::once(put).chain(alert).collect(), Answer::Done))
 }
@@ -37,7 +37,7 @@ pub(super) fn delete(desk: &Desk<'_>, name: &IdentityName) -> Decided {
     desk.state.areas.break_glass.profile(name).ok_or_else(|| not_found(name))?;
     let text = format!("{} deleted the break-glass profile {name}", desk.token.principal);
     let subject = format!("break-glass profile {name} deleted");
-    let alert = notice::alert(desk.state, AlertKind::BreakGlass, Severity::Warning, &subject, text);
+    let alert = alerts::alert(desk.state, AlertKind::BreakGlass, Severity::Warning, &subject, text);
     let deleted = recorded(BreakGlassEvent::ProfileDeleted { subject: profile_path(name.as_str()), name: name.clone() });
     Ok((std::iter::once(deleted).chain(alert).collect(), Answer::Done))
 }

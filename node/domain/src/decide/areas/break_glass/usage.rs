@@ -7,7 +7,7 @@ use crate::identity::IdentityEvent;
 use crate::ids::{EnvironmentName, Revision, SecretId, SecretPath};
 use crate::limits;
 use crate::operation::{self, Operation};
-use crate::quoting::without_tokens;
+use crate::redaction::without_tokens;
 use crate::secret::{About, AboutChange, Secret, VersionState};
 use crate::state::State;
 use crate::token::Token;

@@ -10,7 +10,7 @@ use crate::areas::AreaEvent;
 use crate::areas::changes::{ChangeRule, ChangesEvent, Exception, Outcome};
 use crate::areas::stores::{CopyStep, Direction, Keep, Route, RouteStep, StoresEvent};
 use crate::decide::Desk;
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::event::Event;
 use crate::guard::{AlertKind, GuardEvent, Severity};
 use crate::ids::{EnvironmentName, SecretPath};
@@ -38,7 +38,7 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &mut Vec<Event>)
     events.extend(check.records);
     if let Some((grant, place)) = check.bypassed {
         let text = format!("{} changed {place} without approval, under break-glass request {grant}", desk.token.principal);
-        events.extend(notice::alert(desk.state, AlertKind::Governance, Severity::Warning, &place, text));
+        events.extend(alerts::alert(desk.state, AlertKind::Governance, Severity::Warning, &place, text));
     }
     Ok(())
 }

@@ -18,7 +18,7 @@ pub(in crate::decide) use enforcement::{check_effects, check_rotation};
 
 use crate::areas::changes::{ChangesCommand, ChangesEvent, ChangesUpkeep, Outcome, RequestRef};
 use crate::areas::{AreaEvent, Described};
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::decide::secrets::check_sealed;
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
@@ -83,7 +83,7 @@ pub(super) fn upkeep(state: &State, context: &Context, upkeep: &ChangesUpkeep) -
     };
     let mut events = vec![record(event)];
     if matches!(upkeep, ChangesUpkeep::Expire { .. }) {
-        events.extend(notice::approval_outcome(state, ("change", *id, &found.requested_by), "expired", None, ""));
+        events.extend(alerts::approval_outcome(state, ("change", *id, &found.requested_by), "expired", None, ""));
     }
     Ok((events, Answer::Done))
 }

@@ -2,7 +2,7 @@
 
 use super::{kinds, record, rules};
 use crate::areas::changes::{Change, ChangeRequest, ChangesEvent, Outcome, Prepared, RequestRef};
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::decide::{Answer, Decided, Desk, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
@@ -19,7 +19,7 @@ pub(super) fn propose(desk: &Desk<'_>, change: &Change, reason: &str, prepared: 
         entered.filter_map(|(at, (_, prepared))| Some((at, Sealed { checked: None, ..prepared.sealed.clone()? }))).collect();
     check_room(desk, !sealed.is_empty())?;
     let (id, requester) = (desk.seq(0).0, &desk.token.principal);
-    let notification = notice::approval_request(desk.state, "change", id, requester, &change.summary(), reason);
+    let notification = alerts::approval_request(desk.state, "change", id, requester, &change.summary(), reason);
     let proposal = Box::new(ChangeRequest {
         id,
         change,
@@ -87,7 +87,7 @@ pub(super) fn apply(desk: &Desk<'_>, request: &ChangeRequest, prepared: &[Prepar
         let name = request.name();
         let text =
             format!("{} applied {name} as root, without its approvals: {}", desk.token.principal, request.change.summary());
-        events.extend(notice::alert(desk.state, AlertKind::Governance, Severity::Critical, &name, text));
+        events.extend(alerts::alert(desk.state, AlertKind::Governance, Severity::Critical, &name, text));
     }
     Ok(events)
 }
@@ -151,7 +151,7 @@ fn lacks_one_approval(desk: &Desk<'_>, request: &ChangeRequest) -> bool {
 }
 
 fn notify(desk: &Desk<'_>, request: &ChangeRequest, outcome: &str, reason: &str) -> Option<Event> {
-    notice::approval_outcome(
+    alerts::approval_outcome(
         desk.state,
         ("change", request.id, &request.requested_by),
         outcome,

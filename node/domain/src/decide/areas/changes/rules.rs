@@ -3,14 +3,14 @@
 use super::record;
 use crate::areas::changes::{Change, ChangeRequest, ChangeRule, ChangesEvent, Exception};
 use crate::areas::stores::Direction;
-use crate::decide::guard::notice;
+use crate::decide::guard::alerts;
 use crate::decide::{Desk, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::policy::Capability;
-use crate::quoting::holds_token;
+use crate::redaction::holds_token;
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
@@ -43,7 +43,7 @@ pub(super) fn effects(desk: &Desk<'_>, before: &ChangeRule, after: Option<&Chang
         None => (ChangesEvent::RuleRemoved { environment: before.environment.clone(), folder: before.folder.clone() }, "removed"),
     };
     let text = format!("{} {verb} the approval rule of {}", desk.token.principal, before.place());
-    let alert = notice::alert(desk.state, AlertKind::Governance, Severity::Note, &before.place(), text);
+    let alert = alerts::alert(desk.state, AlertKind::Governance, Severity::Note, &before.place(), text);
     Ok(std::iter::once(record(event)).chain(alert).collect())
 }
 

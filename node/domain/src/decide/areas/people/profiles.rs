@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::identity::Attributes;
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::quoting::without_tokens;
+use crate::redaction::without_tokens;
 use crate::state::State;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Records who changes the provider of a login role, until a second person confirms that. `two_people/provider.rs` draws the consequences.
+//! Records who changes the provider of a login role, until a second person confirms that. `two_person/provider.rs` draws the consequences.
 
 use super::recorded;
 use crate::areas::administration::Grantee;

@@ -4,7 +4,7 @@
 use super::recorded;
 use crate::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NOTICE_SECRETS_MAX};
 use crate::areas::posture::{ExpiryStep, PostureEvent, Stage};
-use crate::decide::guard::notice::printable;
+use crate::decide::guard::alerts::printable;
 use crate::decide::{Answer, Context, Decided, Trigger, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
@@ -12,7 +12,7 @@ use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::vault_settings::is_setting;
-use crate::quoting::without_tokens;
+use crate::redaction::without_tokens;
 use crate::rejection::Rejection;
 use crate::rotation::RotationEvent;
 use crate::secret::Secret;

@@ -10,11 +10,11 @@
 mod reads;
 mod response;
 mod settings;
-mod upkeep;
+mod system_command;
 
 pub(in crate::decide) use reads::ReadBudget;
 pub(crate) use reads::accompanying_records;
-pub(super) use upkeep::upkeep;
+pub(super) use system_command::upkeep;
 
 use crate::areas::break_glass::BreakGlassCommand;
 use crate::areas::protection::{ProtectionCommand, ProtectionEvent, measure_path};

@@ -11,11 +11,11 @@
 mod definitions;
 mod requests;
 mod restrictions;
+mod system_command;
 mod updates;
-mod upkeep;
 
 pub(in crate::decide) use restrictions::{check_effects, check_fresh, check_not_pulled};
-pub(super) use upkeep::upkeep;
+pub(super) use system_command::upkeep;
 
 use crate::areas::stores::{
     CopyStep, Route, RouteStep, Store, StoreCopy, StoreStep, StoresCommand, StoresEvent, route_path, store_path,

@@ -2,7 +2,7 @@
 //!
 //! The leader planned on an older state, so each update is checked again, and one that is outdated or refused does not affect the others.
 
-use super::upkeep::{brief, store_alert};
+use super::system_command::{brief, store_alert};
 use super::{conflict, copy_event};
 use crate::areas::AreaEvent;
 use crate::areas::stores::{
@@ -16,7 +16,7 @@ use crate::event::{Cause, Event};
 use crate::guard::Severity;
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::limits;
-use crate::quoting::holds_token;
+use crate::redaction::holds_token;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
 use crate::secret::{About, AboutChange, Secret};

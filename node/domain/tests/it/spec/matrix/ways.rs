@@ -86,7 +86,7 @@ ways! {
         PromotionCancel
         RuleDelete RuleList
         // Nobody is told new values but readers, and the outside system that a schedule names. A value that names its user itself logs in as
-        // that already, or does not change: node/services/src/rotation/whose.rs.
+        // that already, or does not change: node/services/src/rotation/ownership.rs.
         ConnectionList ConnectionDelete ScheduleList ScheduleDelete RotationNow RotationResume RotationCancel
         RotationApprove RotationReject
         RotationBegin RotationFail RotationUndo RotationFinish RotationEnd RotationRead

@@ -3,15 +3,15 @@
 mod role_ids;
 mod secret_ids;
 
+use super::entities::meet;
 use super::grants::{grants, is_given, period_ms, show_as_older, show_grants, written};
-use super::known::meet;
 use super::lifetimes::Lifetimes;
 use super::network_spelling;
 use super::tokens::place_of;
 use super::{Mount, NAME, await_policies, granted, not_logged_in, only_without_namespace, role_updates, token_settings};
-use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
-use crate::vault::shelf::{Entry, count, entry, mark, number, put};
+use crate::vault::reply::{Answer, Refusal, done_or};
+use crate::vault::settings_store::{Entry, count, entry, mark, number, put};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use node_domain::Command;

@@ -1,10 +1,10 @@
 //! Role ids that an administrator chooses. Each stands for the generated id of its machine.
 
 use super::{ROLE_IDS, ROLES, Role, machine_of};
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::auth::only_without_namespace;
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::{HOME, entry, mark, put};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{HOME, entry, mark, put};
 use node_domain::operation::ROLE_IDS_LEVEL;
 use node_domain::policy::vault_settings::{MACHINE, ROLE_ID, UNRECORDED};
 

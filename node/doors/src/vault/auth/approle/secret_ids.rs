@@ -1,10 +1,10 @@
 //! Secret ids of roles: machines show one with each login.
 
 use super::Role;
-use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::auth::network_spelling;
 use crate::vault::client;
-use crate::vault::shelf::{number, put};
+use crate::vault::reply::{Answer, Refusal, done_or};
+use crate::vault::settings_store::{number, put};
 use crate::vault::times::{moment_ms, seconds_between};
 use axum::http::StatusCode;
 use proto::v1;

@@ -1,9 +1,9 @@
 //! `identity/oidc/key/`: the keys that sign, and how long each version of one is believed.
 
-use super::kept::{DEFAULT, KEYS, Settings, at, check, found, roles_of_key, settings};
-use crate::vault::answer::{Answer, Refusal, done_or};
+use super::settings::{DEFAULT, KEYS, Settings, at, check, found, roles_of_key, settings};
 use crate::vault::call::Call;
-use crate::vault::shelf::HOME;
+use crate::vault::reply::{Answer, Refusal, done_or};
+use crate::vault::settings_store::HOME;
 use crate::vault::{Vault, client};
 use node_domain::limits::TRANSIT_PERIOD_MS_MIN;
 use proto::v1;

@@ -3,19 +3,19 @@
 //! A key is one of the keys that sign for others, in the environment of Vault's clients, and never leaves this node. What is said of keys and
 //! roles is kept beside it. Whoever may read a role has a token signed for it, and that read is on the journal.
 
-mod kept;
+mod discovery;
 mod keys;
-mod published;
 mod roles;
+mod settings;
 pub(super) mod template;
 mod tokens;
 
-pub(in crate::vault) use published::{are_own, key_set, own_keys};
+pub(in crate::vault) use discovery::{are_own, key_set, own_keys};
 
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
-use crate::vault::shelf::entry;
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::entry;
 use serde_json::json;
 
 /// Kind and name of the entry that keeps the address of this cluster.
@@ -24,13 +24,13 @@ const CONFIG: &str = "config";
 
 /// Whether anybody may ask for this: services that check tokens have none of ours.
 pub(in crate::vault) fn is_open(path: &str) -> bool {
-    path.strip_prefix("oidc/.well-known/").is_some_and(|file| [published::CONFIGURATION, published::KEYS].contains(&file))
+    path.strip_prefix("oidc/.well-known/").is_some_and(|file| [discovery::CONFIGURATION, discovery::KEYS].contains(&file))
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, rest: &[&str]) -> Result<Answer, Refusal> {
     match (rest, call.verb) {
-        ([".well-known", published::CONFIGURATION], Verb::Read) => published::configuration(vault),
-        ([".well-known", published::KEYS], Verb::Read) => Ok(published::keys(vault, call)),
+        ([".well-known", discovery::CONFIGURATION], Verb::Read) => discovery::configuration(vault),
+        ([".well-known", discovery::KEYS], Verb::Read) => Ok(discovery::keys(vault, call)),
         (["config"], Verb::Read) => {
             vault.recognize(call).await?;
             Ok(Answer::data(json!({ "issuer": named_issuer(vault) })))

@@ -1,11 +1,11 @@
 //! `identity/oidc/role/`: for whom tokens are signed, by which key, and what they say.
 
-use super::kept::{self, check};
+use super::settings::{self, check};
 use super::{keys, template};
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
-use crate::vault::shelf::{SIGNED_FOR, entry};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{SIGNED_FOR, entry};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
@@ -13,12 +13,12 @@ use uuid::Uuid;
 
 pub(super) async fn list(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     check(vault, call).await?;
-    Answer::keys(kept::roles(vault).map(|(name, _)| name).collect())
+    Answer::keys(settings::roles(vault).map(|(name, _)| name).collect())
 }
 
 pub(super) async fn read(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
     let template = vault.shelved_text(call, SIGNED_FOR, name).await?.ok_or_else(Refusal::missing)?;
-    let role = kept::role(vault, name).ok_or_else(Refusal::missing)?;
+    let role = settings::role(vault, name).ok_or_else(Refusal::missing)?;
     Ok(Answer::data(json!({
         "key": role.key,
         "client_id": role.client_id,
@@ -36,7 +36,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answ
     let (key, client_id) = (text("key")?, text("client_id")?);
     let (ttl_ms, template) = (call.span_ms("ttl")?, call.text("template")?);
     check(vault, call).await?;
-    let before = kept::role(vault, name);
+    let before = settings::role(vault, name);
     let bad = |why: String| Refusal::bad(why).recorded();
     let key = key.or(before.as_ref().map(|role| role.key.clone()));
     let key = key.ok_or_else(|| bad("the key parameter is required".to_owned()))?;
@@ -46,8 +46,8 @@ pub(super) async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answ
         None => vault.shelved_text(call, SIGNED_FOR, name).await?.unwrap_or_default(),
     };
     template::check(&template).map_err(bad)?;
-    let settings = match kept::settings(vault, &key) {
-        None if key == kept::DEFAULT => keys::make_default(vault, call).await?,
+    let settings = match settings::settings(vault, &key) {
+        None if key == settings::DEFAULT => keys::make_default(vault, call).await?,
         known => known.ok_or_else(|| bad(format!("cannot find key {key:?}")))?,
     };
     let ttl_seconds = ttl_ms.map(|ms| ms / 1000).or(before.as_ref().map(|role| role.ttl_seconds)).unwrap_or(24 * 60 * 60);

@@ -1,6 +1,6 @@
 //! What a role has its tokens say besides: a JSON object with `{{identity.entity.name}}` and the like in it.
 
-use crate::vault::identity::book::shown;
+use crate::vault::identity::context::shown;
 use crate::vault::times;
 use node_domain::areas::entities::{Entities, Entry};
 use serde_json::{Map, Value, json};

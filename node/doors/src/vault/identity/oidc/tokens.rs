@@ -1,13 +1,13 @@
 //! `identity/oidc/token/`: a signed token that says who its holder is; and whether one is right.
 
-use super::kept::{self, Settings};
-use super::{issuer, published, template};
+use super::settings::{self, Settings};
+use super::{discovery, issuer, template};
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Envelope, Refusal};
 use crate::vault::call::Call;
-use crate::vault::identity::book::{id_of, shown};
+use crate::vault::identity::context::{id_of, shown};
 use crate::vault::jwk;
-use crate::vault::shelf::{HOME, SIGNED_FOR};
+use crate::vault::reply::{Answer, Envelope, Refusal};
+use crate::vault::settings_store::{HOME, SIGNED_FOR};
 use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -23,9 +23,9 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Answe
     // Whoever may read the role may have a token signed for it. The read also puts on record that somebody has.
     let template = vault.shelved_text(call, SIGNED_FOR, name).await?;
     let bad = |why: String| Refusal::bad(why).recorded();
-    let found = template.zip(kept::role(vault, name));
+    let found = template.zip(settings::role(vault, name));
     let (template, role) = found.ok_or_else(|| bad(format!("role {name:?} not found")))?;
-    let settings = kept::settings(vault, &role.key);
+    let settings = settings::settings(vault, &role.key);
     let settings = settings.ok_or_else(|| bad(format!("key {:?} not found", role.key)))?;
     if !settings.lets_sign(&role.client_id) {
         let key = &role.key;
@@ -51,12 +51,12 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Answe
         ]
         .map(|(name, value)| (name.to_owned(), value)),
     );
-    let key = kept::found(vault, &role.key, &settings).ok_or_else(|| bad(format!("key {:?} not found", role.key)))?;
+    let key = settings::found(vault, &role.key, &settings).ok_or_else(|| bad(format!("key {:?} not found", role.key)))?;
     // An older node counts a version's verification time from the creation of the next one.
     let is_upgraded = vault.door.view().state.members().level() >= node_domain::operation::MAINTENANCE_LEVEL;
     let number = if is_upgraded { settings.signer(&key, call.now) } else { key.newest() };
     let version = key.to_protect(number, "signing").map_err(|rejection| bad(rejection.to_string()))?;
-    let header = json!({ "alg": settings.algorithm, "kid": published::key_id(version) });
+    let header = json!({ "alg": settings.algorithm, "kid": discovery::key_id(version) });
     let text = format!("{}.{}", jwk::text(header.to_string()), jwk::text(Value::Object(claims).to_string()));
     let signed =
         work(vault, &key, version, &settings, text.clone(), |key, manner, text| signature_of(key, manner, &[], text)).await?;
@@ -145,10 +145,10 @@ fn parsed(token: &str) -> Option<Parsed> {
 
 /// The version of a key that has this name in tokens, while it is believed.
 fn signer(vault: &Vault, call: &Call, key_id: &str) -> Option<(Settings, Arc<TransitKey>, Arc<KeyVersion>)> {
-    kept::roles(vault).find_map(|(_, role)| {
-        let settings = kept::settings(vault, &role.key)?;
-        let key = kept::found(vault, &role.key, &settings)?;
-        let version = settings.believed(&key, call.now).into_iter().find(|version| published::key_id(version) == key_id)?.clone();
+    settings::roles(vault).find_map(|(_, role)| {
+        let settings = settings::settings(vault, &role.key)?;
+        let key = settings::found(vault, &role.key, &settings)?;
+        let version = settings.believed(&key, call.now).into_iter().find(|version| discovery::key_id(version) == key_id)?.clone();
         Some((settings, key, version))
     })
 }

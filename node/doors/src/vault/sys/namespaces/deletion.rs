@@ -4,12 +4,12 @@
 //! failed halfway can be repeated.
 
 use super::{NATIVE, Namespace};
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{DATABASE, Mount, PKI, SSH};
 use crate::vault::namespaces::DELETED;
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::{HOME, entry, mark};
+use crate::vault::reply::{Answer, Refusal};
+use crate::vault::settings_store::{HOME, entry, mark};
 use crate::vault::{Vault, auth, client, database, kv, mounts, pki, quotas, ssh, transit};
 use futures::FutureExt as _;
 use node_domain::operation::{ACL_LEVEL, LIFECYCLE_LEVEL};

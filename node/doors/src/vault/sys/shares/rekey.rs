@@ -1,9 +1,9 @@
 //! `sys/rekey`: another seal. Where the client asks for it, the old one goes on counting until the new shares have been given back.
 
 use super::{Gathered, needed, shown};
-use crate::inside::Asker;
-use crate::vault::answer::{Answer, Envelope, Refusal};
+use crate::in_process::Asker;
 use crate::vault::call::{Call, Verb};
+use crate::vault::reply::{Answer, Envelope, Refusal};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use proto::v1;

@@ -2,11 +2,11 @@
 
 use super::{Gathered, needed, shown};
 use crate::vault::Vault;
-use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
+use crate::vault::reply::{Answer, Refusal};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-use node_core::engine::sealing::{TOKEN_PREFIX, new_token};
+use node_core::engine::barrier::{TOKEN_PREFIX, new_token};
 use node_domain::ids::TokenHash;
 use proto::v1;
 use serde_json::{Value, json};

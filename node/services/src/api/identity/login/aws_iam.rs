@@ -1,10 +1,10 @@
 //! Logins at an `aws` mount. Its roles are issuers, so the decision and the record are those of a JWT login.
 
-use super::checked::{Checked, is_reworded};
+use super::checked_login::{Checked, is_reworded};
 use super::{LoginService, TRIES};
 use crate::authn::aws_iam::{CallerIdentity, Failure, SignedRequest, Sts};
 use crate::authn::jwt::check_bound;
-use crate::authn::turns::{Busy, Unchecked};
+use crate::authn::queue::{Busy, Unchecked};
 use crate::request::{Asked, Call, Caller, Reply};
 use node_core::status::Refused;
 use node_domain::identity::{FailedBy, JwtLogin, LoginCommand};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proto_client::{Client, v1};
 use proto_record::leaf::Leaf;
 
-use super::{catalog::Question, stated::Names};
+use super::{catalog::Question, cluster_state::Names};
 use crate::{
     exit::{Doing, Failure},
     settings::Session,

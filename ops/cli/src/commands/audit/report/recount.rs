@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use super::{
     approvals::{self, Record, Replay},
+    cluster_state,
     counts::{Counts, Group},
     folder::VerifiedReport,
     model::{self, FORMAT, Sources},
-    stated,
 };
 use crate::commands::audit::{
     evidence::{self, Proven, moment_ms},
@@ -84,7 +84,7 @@ impl<'a> Recount<'a> {
             (None, _) => "",
             (Some(_), None) => "; recomputing the approvals of changes needs an export without --since",
             (Some(claimed), Some(replay)) => {
-                if let Some(found) = difference(claimed, &stated::check_document(&replay.finish(self.oldest)), &[]) {
+                if let Some(found) = difference(claimed, &cluster_state::check_document(&replay.finish(self.oldest)), &[]) {
                     return Err(format!("the export contradicts it: report.checks.{}{found}", approvals::CHECK));
                 }
                 "; the approvals of changes were recomputed"

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tonic::Code;
 
 use crate::{
-    commands::operator::secrets,
+    commands::operator::seal_input,
     exit::{Doing, Exit, Failure},
     numbers,
     output::{table, time},
@@ -52,7 +52,7 @@ pub(crate) struct Promote {
 impl Promote {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let current = secrets::ask_proof(&client, self.kms).await?;
+        let current = seal_input::ask_proof(&client, self.kms).await?;
         let client = client.with_attempt_timeout(ATTEMPT_TIMEOUT);
         let request = v1::PromoteStandbysRequest { current, accept_loss: self.i_accept_loss, without: self.without };
         let plan = client.failover().promote(request).await.doing(|| "promote the standbys".to_owned());

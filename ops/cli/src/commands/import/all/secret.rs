@@ -3,12 +3,12 @@
 use jiff::Timestamp;
 use proto_client::v1;
 
-use super::{Importer, Outcome, numbers::Numbers, optional};
+use super::{Importer, Outcome, optional, version_map::Numbers};
 use crate::{
     commands::{
         archive::{Metadata, Secret, Version},
         bulk, expectation,
-        import::{survey, warn_of_empty},
+        import::{preflight, warn_of_empty},
     },
     exit::{Doing, Exit, Failure},
     value::Plain,
@@ -23,7 +23,7 @@ impl Importer<'_> {
     }
 
     async fn reconcile(&self, environment: &str, secret: &Secret, numbers: &mut Numbers) -> Result<Outcome, Failure> {
-        if let Some(why) = survey::flaw_of_path(&secret.path) {
+        if let Some(why) = preflight::flaw_of_path(&secret.path) {
             return Err(Failure::new(Exit::Usage, "cannot import it", why));
         }
         let now = Timestamp::now();
@@ -97,7 +97,10 @@ impl Importer<'_> {
         let path = &secret.path;
         let (mut newest, mut expires_at_ms) = current.map_or((0, 0), |current| (current.newest_version, current.expires_at_ms));
         if self.options.dry_run {
-            versions.iter().filter_map(|version| version.value.as_ref()).try_for_each(|value| survey::check_size(path, value))?;
+            versions
+                .iter()
+                .filter_map(|version| version.value.as_ref())
+                .try_for_each(|value| preflight::check_size(path, value))?;
             numbers.pairs.extend(versions.iter().map(|version| version.version).zip(newest + 1..));
             return Ok(Outcome::Written);
         }

@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 
 use super::{
+    api::{Server, Trouble},
+    auth_objects::Kind,
     differences,
-    documents::Kind,
-    server::{Server, Trouble},
+    metadata::{KEPT_MAX, about},
     source::Source,
     target::Target,
-    versions::{KEPT_MAX, about},
 };
 use crate::{
     exit::{Exit, Failure},

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{
-    ledger::Fate,
-    server::{Name, Server, Trouble},
+    api::{Name, Server, Trouble},
+    metadata::{Known, Standing},
+    report::Fate,
     source::Source,
     target::Target,
-    versions::{Known, Standing},
 };
 use crate::transfer::several;
 

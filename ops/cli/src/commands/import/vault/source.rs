@@ -11,7 +11,7 @@ use reqwest::{
 };
 use zeroize::Zeroizing;
 
-use super::server::{Reply, Server, cause};
+use super::api::{Reply, Server, cause};
 use crate::{exit::Failure, input, settings::Variables};
 
 const ADDRESS_DEFAULT: &str = "https://127.0.0.1:8200";

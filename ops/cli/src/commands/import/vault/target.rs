@@ -17,7 +17,7 @@ use tonic::{
     },
 };
 
-use super::server::{Reply, Server, Trouble, cause};
+use super::api::{Reply, Server, Trouble, cause};
 use crate::{
     exit::{Exit, Failure},
     settings::Session,

@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     commands::location::Location,
-    documents::{Flaw, node::Node, text, yaml_text},
+    documents::{Flaw, node::Node, text, yaml_writer},
     exit::Failure,
     transfer::{Contents, edited},
     value::Plain,
@@ -44,7 +44,7 @@ impl Draft {
     pub(super) fn new(location: &Location, values: Values) -> Result<Draft, Failure> {
         let refuse = |why: String| Failure::usage(format!("cannot edit {location}"), why, "use `holdfast put PATH @FILE`");
         let as_yaml = |node: Node| {
-            let entries = if values.is_empty() { "# NAME: value\n".to_owned() } else { yaml_text::write(&node) };
+            let entries = if values.is_empty() { "# NAME: value\n".to_owned() } else { yaml_writer::write(&node) };
             format!("# {location}\n# Removing an entry deletes it. An empty file cancels.\n{entries}").into_bytes()
         };
         let (layout, text) = match values.get("") {

@@ -1,0 +1,222 @@
+//! Whose certificates clients may show: those of an authority, but for the ones that it has revoked.
+
+use super::{certificates, roots};
+use crate::config::TlsConfig;
+use crate::platform::{self, BootError, failed};
+use proto_text::pem;
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
+use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
+use std::sync::Arc;
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer;
+use x509_parser::revocation_list::CertificateRevocationList;
+
+/// The files as they lay there at one moment.
+pub(super) struct Clients {
+    pub(super) authorities: Vec<u8>,
+    pub(super) revoked: Option<Vec<u8>>,
+}
+
+impl Clients {
+    /// Nothing where clients show no certificates.
+    pub(super) fn read(files: &TlsConfig) -> Result<Option<Clients>, BootError> {
+        let Some(path) = &files.client_ca else { return Ok(None) };
+        let authorities = platform::read("tls.client_ca", path)?;
+        let revoked = files.client_crl.as_ref().map(|path| platform::read("tls.client_crl", path)).transpose()?;
+        Ok(Some(Clients { authorities, revoked }))
+    }
+
+    /// A client may show a certificate and need not. One that is shown has to lead to an authority, and every certificate on the way there
+    /// has to be held against a list, where there are lists.
+    pub(super) fn verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, BootError> {
+        let provider = Arc::new(aws_lc_rs::default_provider());
+        let verifier = WebPkiClientVerifier::builder_with_provider(roots("tls.client_ca", &self.authorities)?, provider);
+        let lists = self.lists()?;
+        self.check_signers(&lists)?;
+        verifier.with_crls(lists).allow_unauthenticated().build().map_err(failed("settings tls.client_ca and tls.client_crl"))
+    }
+
+    /// When the first of the lists is outdated, in seconds since 1970; nothing where none is ever.
+    pub(super) fn lists_end(&self) -> Result<Option<i64>, BootError> {
+        let lists = self.lists()?;
+        let parsed = lists.iter().map(parsed).collect::<Result<Vec<_>, _>>()?;
+        Ok(parsed.iter().filter_map(|list| list.next_update()).map(|end| end.timestamp()).min())
+    }
+
+    /// Authorities publish a list as it is, people put several into one file as PEM.
+    fn lists(&self) -> Result<Vec<CertificateRevocationListDer<'static>>, BootError> {
+        let Some(file) = &self.revoked else { return Ok(Vec::new()) };
+        if CertificateRevocationList::from_der(file).is_ok() {
+            return Ok(vec![CertificateRevocationListDer::from(file.clone())]);
+        }
+        let read: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(file).collect();
+        let read = read.map_err(|error| failed("setting tls.client_crl: read a revocation list")(pem::flaw(&error)))?;
+        if read.is_empty() {
+            return Err(failed("setting tls.client_crl")("there is no revocation list in the file"));
+        }
+        Ok(read)
+    }
+
+    /// Refuses lists by which every client would be sent away: damaged ones, and those of other authorities only.
+    fn check_signers(&self, lists: &[CertificateRevocationListDer<'_>]) -> Result<(), BootError> {
+        let wrong = |cause: String| failed("setting tls.client_crl")(cause);
+        let authorities = certificates("tls.client_ca", &self.authorities)?;
+        let authorities: Vec<_> = authorities.iter().filter_map(|der| Some(X509Certificate::from_der(der).ok()?.1)).collect();
+        let mut of_authorities = 0;
+        for list in lists {
+            let list = parsed(list)?;
+            let mut named =
+                authorities.iter().filter(|authority| authority.subject().as_raw() == list.issuer().as_raw()).peekable();
+            if named.peek().is_none() {
+                // Of an authority in between, which a client shows with its certificate.
+                continue;
+            }
+            if !named.any(|authority| is_signed_by(&list, authority)) {
+                return Err(wrong(format!(
+                    "the revocation list of {} is damaged, or is not signed by that CA's key in tls.client_ca",
+                    list.issuer()
+                )));
+            }
+            of_authorities += 1;
+        }
+        if !lists.is_empty() && of_authorities == 0 {
+            return Err(wrong(
+                "no revocation list in the file is from a CA in tls.client_ca, so no client could log in".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+}
+
+fn parsed<'a>(list: &'a CertificateRevocationListDer<'_>) -> Result<CertificateRevocationList<'a>, BootError> {
+    let read = CertificateRevocationList::from_der(list);
+    read.map(|(_, list)| list).map_err(failed("setting tls.client_crl: read a revocation list"))
+}
+
+fn is_signed_by(list: &CertificateRevocationList<'_>, authority: &X509Certificate<'_>) -> bool {
+    let key = &authority.public_key().subject_public_key.data;
+    let algorithms = aws_lc_rs::default_provider().signature_verification_algorithms.all;
+    algorithms.iter().any(|by| by.verify_signature(key, list.tbs_cert_list.as_ref(), &list.signature_value.data).is_ok())
+}
+
+/// Makes sure that a chain which a client has shown lets it in now.
+pub(super) fn check(verifier: &dyn ClientCertVerifier, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+    let (first, between) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
+    verifier.verify_client_cert(first, between, UnixTime::now()).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::certificates::{ClientTls, Shown};
+    use arc_swap::ArcSwap;
+    use rcgen::{
+        BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType, IsCa, KeyIdMethod,
+        KeyPair, RevokedCertParams, SerialNumber, date_time_ymd,
+    };
+    use rustls::pki_types::{PrivateKeyDer, ServerName};
+    use rustls::{ClientConfig, ServerConfig};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio_rustls::TlsConnector;
+
+    type Authority = CertifiedIssuer<'static, KeyPair>;
+
+    fn authority(name: &str) -> Authority {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    }
+
+    fn certificate(serial: u64, by: &Authority) -> (CertificateDer<'static>, PrivateKeyDer<'static>) {
+        let mut params = CertificateParams::new(vec!["a.example.org".to_owned()]).unwrap();
+        params.serial_number = Some(SerialNumber::from(serial));
+        let key = KeyPair::generate().unwrap();
+        let certificate = params.signed_by(&key, by).unwrap();
+        (certificate.der().clone(), PrivateKeyDer::try_from(key.serialize_der()).unwrap())
+    }
+
+    fn list(serial: u64, by: &Authority) -> String {
+        let revoked = RevokedCertParams {
+            serial_number: SerialNumber::from(serial),
+            revocation_time: date_time_ymd(2026, 1, 1),
+            reason_code: None,
+            invalidity_date: None,
+        };
+        let params = CertificateRevocationListParams {
+            this_update: date_time_ymd(2026, 1, 1),
+            next_update: date_time_ymd(2026, 1, 8),
+            crl_number: SerialNumber::from(1),
+            issuing_distribution_point: None,
+            revoked_certs: vec![revoked],
+            key_identifier_method: KeyIdMethod::Sha256,
+        };
+        params.signed_by(by).unwrap().pem().unwrap()
+    }
+
+    fn clients(by: &Authority, revoked: String) -> Clients {
+        Clients { authorities: by.as_ref().pem().into_bytes(), revoked: Some(revoked.into_bytes()) }
+    }
+
+    /// Whether a node with these settings lets a client in that shows this certificate, over a real handshake.
+    async fn lets_in(clients: &Clients, shown: (CertificateDer<'static>, PrivateKeyDer<'static>)) -> bool {
+        let (cluster, provider) = (authority("cluster"), Arc::new(aws_lc_rs::default_provider()));
+        let (own, key) = certificate(1, &cluster);
+        let verifier = clients.verifier().unwrap();
+        let server = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions().unwrap();
+        let server = server.with_client_cert_verifier(verifier.clone()).with_single_cert(vec![own], key).unwrap();
+        let own = rcgen::generate_simple_self_signed(["node-1".to_owned()]).unwrap();
+        let (cert_pem, key_pem) = (own.cert.pem().into_bytes(), own.signing_key.serialize_pem().into_bytes());
+        let own = super::super::PeerCredentials { ca_pem: cert_pem.clone(), cert_pem, key_pem };
+        let node = ClientTls {
+            peer: Arc::new(super::super::PeerTls::new(1, &own).unwrap()),
+            current: ArcSwap::from_pointee(Shown { config: Arc::new(server), clients: Some(verifier), authorities: Vec::new() }),
+        };
+        let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
+        let client = client.with_root_certificates(roots("tls.ca", cluster.as_ref().pem().as_bytes()).unwrap());
+        let chain = vec![shown.0.clone()];
+        let client = client.with_client_auth_cert(chain.clone(), shown.1).unwrap();
+        let (near, far) = tokio::io::duplex(64 << 10);
+        let name = ServerName::try_from("a.example.org").unwrap();
+        let asking = async {
+            let mut stream = TlsConnector::from(Arc::new(client)).connect(name, near).await?;
+            stream.write_all(b"?").await?;
+            stream.read_u8().await
+        };
+        let answering = async {
+            let mut stream = node.acceptor().accept(far).await?;
+            let asked = stream.read_u8().await?;
+            stream.write_all(&[asked]).await?;
+            stream.flush().await
+        };
+        let (asked, answered) = tokio::join!(asking, answering);
+        assert_eq!(asked.is_ok(), answered.is_ok());
+        assert_eq!(node.check(&chain).is_ok(), asked.is_ok(), "an open connection is judged as a new one");
+        asked.is_ok()
+    }
+
+    #[tokio::test]
+    async fn a_revoked_certificate_makes_no_connection() {
+        let by = authority("clients");
+        let clients = clients(&by, list(7, &by));
+        assert!(lets_in(&clients, certificate(8, &by)).await, "an outdated list is better than none");
+        assert!(!lets_in(&clients, certificate(7, &by)).await);
+        assert!(!lets_in(&clients, certificate(8, &authority("clients"))).await, "of another authority");
+        assert_eq!(clients.lists_end().unwrap(), Some(date_time_ymd(2026, 1, 8).unix_timestamp()));
+    }
+
+    #[test]
+    fn lists_by_which_nobody_could_log_in_are_refused() {
+        let (by, namesake, other) = (authority("clients"), authority("clients"), authority("others"));
+        let refused = |list: String| clients(&by, list).verifier().unwrap_err().to_string();
+        assert!(refused("none".into()).contains("tls.client_crl: there is no revocation list"));
+        assert!(refused(list(7, &namesake)).contains("CN=clients is damaged"), "{}", refused(list(7, &namesake)));
+        assert!(refused(list(7, &other)).contains("no client could log in"));
+        clients(&by, list(7, &other) + &list(7, &by)).verifier().unwrap();
+        let der = CertificateRevocationListDer::from_pem_slice(list(7, &by).as_bytes()).unwrap();
+        Clients { revoked: Some(der.to_vec()), ..clients(&by, String::new()) }.verifier().unwrap();
+    }
+}

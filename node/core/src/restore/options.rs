@@ -1,0 +1,147 @@
+//! What somebody who restores wishes for.
+
+use super::planner::Intent;
+use crate::config::Config;
+use crate::kit::NodePlan;
+use crate::network::machine_name;
+use crate::platform::Ambient;
+use raft::Member;
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use storage_backup::Wanted;
+use storage_crypto::entropy::random;
+
+/// Which state is wished back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Point {
+    /// The newest there is.
+    Newest,
+    /// As of this record.
+    Revision(u64),
+    /// As of this time, microseconds since 1970.
+    Time(u64),
+}
+
+/// What is to be restored, from where, and for whom.
+#[derive(Clone, Debug)]
+pub struct Wish {
+    /// A directory, `file:///path` or `s3://bucket/prefix`.
+    pub from: String,
+    /// As of when.
+    pub at: Point,
+    /// A named snapshot, instead of `at`.
+    pub name: Option<String>,
+    /// The other nodes of the new cluster, empty ones; this node is a member besides.
+    pub others: Vec<NodePlan>,
+    /// A kit, all of whose nodes with a number that was never used are members.
+    pub kit: Option<PathBuf>,
+    /// Where the new root token goes: a new file.
+    pub token_file: PathBuf,
+    /// Only look, and say what would come back.
+    pub dry_run: bool,
+    /// Whether the new cluster is live or a test copy.
+    pub intent: Intent,
+    /// The timeline to restore, instead of the live one.
+    pub epoch: Option<u32>,
+    /// Whether revocations and destructions from after the restore point are applied again.
+    pub reapply: bool,
+}
+
+/// An epoch later than `latest`: by the clock, so that of two that are started apart the later has the higher number, and by chance, so that two
+/// that are started at the same time, by two survivors of which nobody told the other, are not the same and refuse each other.
+pub(super) fn epoch_after(latest: u32, ambient: &Ambient) -> u32 {
+    let since = ambient.clock.now().as_ms().saturating_sub(EPOCHS_SINCE_MS) / EPOCH_STEP_MS;
+    let by_clock = u32::try_from(since.saturating_mul(EPOCHS_PER_STEP)).unwrap_or(u32::MAX);
+    let chance = u64::from(u16::from_le_bytes(random(&*ambient.entropy))) % (EPOCHS_PER_STEP / 2);
+    latest.max(by_clock).saturating_add(1 + u32::try_from(chance).unwrap_or(0))
+}
+
+/// Epochs are counted from the beginning of 2020, in steps of ten minutes with room for chance in each: a number lasts until 2059.
+const EPOCHS_SINCE_MS: u64 = 1_577_836_800_000;
+const EPOCH_STEP_MS: u64 = 600_000;
+const EPOCHS_PER_STEP: u64 = 2048;
+
+impl From<Point> for Wanted {
+    fn from(point: Point) -> Wanted {
+        match point {
+            Point::Newest => Wanted::Newest,
+            Point::Revision(revision) => Wanted::Revision(revision),
+            Point::Time(stamp_us) => Wanted::Time(stamp_us),
+        }
+    }
+}
+
+/// The members of the new cluster, this node among them.
+pub(super) fn members(wish: &Wish, config: &Config) -> Result<BTreeMap<u64, Member>, String> {
+    let mut members = BTreeMap::from([(config.node.id, config.member())]);
+    for other in &wish.others {
+        let member = Member { peer_address: other.peer.clone(), client_address: other.client.clone(), zone: other.zone.clone() };
+        if members.insert(other.id, member).is_some() {
+            return Err(format!("node {} is listed twice; this node is included automatically", other.id));
+        }
+    }
+    if let Some(kit) = &wish.kit {
+        for config in configs(kit, config.node.id)? {
+            members.entry(config.node.id).or_insert_with(|| config.member());
+        }
+    }
+    Ok(members)
+}
+
+/// The settings of the kit's nodes that have a number from this node's on: older numbers are of nodes that are gone.
+fn configs(kit: &Path, from: u64) -> Result<Vec<Config>, String> {
+    let entries = std::fs::read_dir(kit).map_err(|error| format!("read {}: {error}", kit.display()))?;
+    let files = entries.filter_map(Result::ok).map(|entry| entry.path().join("holdfast.toml")).filter(|file| file.exists());
+    let configs = files.map(|file| Config::load(&file, std::iter::empty(), &[]).map_err(|error| error.to_string()));
+    let configs = configs.collect::<Result<Vec<Config>, String>>()?;
+    Ok(configs.into_iter().filter(|config| config.node.id >= from).collect())
+}
+
+/// Writes a token where only its owner reads it.
+pub(super) fn write_token(path: &Path, token: &str) -> std::io::Result<()> {
+    use std::os::unix::fs::OpenOptionsExt;
+    let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    file.write_all(token.as_bytes())?;
+    file.sync_all()
+}
+
+/// Who runs this program, as far as the machine says.
+pub(super) fn operator() -> String {
+    let name = ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok()).unwrap_or_default();
+    let name = if name.is_empty() { "somebody" } else { &name };
+    node_domain::limits::cut(format!("{name} on {}", machine_name()), node_domain::limits::NAME_BYTES_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_domain::ids::ClockTime;
+    use std::sync::Arc;
+
+    struct At(ClockTime);
+
+    impl crate::clock::Clock for At {
+        fn now(&self) -> ClockTime {
+            self.0
+        }
+    }
+
+    #[test]
+    fn a_restore_starts_a_timeline_that_nothing_in_the_set_is_of() {
+        let at = |days: u64| Ambient {
+            clock: Arc::new(At(ClockTime((EPOCHS_SINCE_MS + days * 86_400_000) * 1000))),
+            ..Ambient::real()
+        };
+        let today = at(2500);
+        let started: Vec<u32> = (0..8).map(|_| epoch_after(2, &today)).collect();
+        assert!(started.iter().all(|epoch| *epoch > 2), "{started:?}");
+        assert!(started.iter().any(|epoch| *epoch != started[0]), "the same again would be taken for the first: {started:?}");
+        assert!(started.iter().all(|epoch| *epoch < epoch_after(2, &at(2501))), "the one that is started later is the later one");
+        let ahead = started[0] + 1_000_000;
+        assert!(epoch_after(ahead, &today) > ahead, "the way from 2 was left before, by a clock that was ahead");
+        assert!(epoch_after(2, &at(0)) > 2, "a clock that stands still");
+        assert_eq!(epoch_after(u32::MAX, &today), u32::MAX);
+        assert!(epoch_after(2, &at(39 * 365)) < u32::MAX, "for as long as somebody may use this");
+    }
+}

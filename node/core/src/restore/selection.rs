@@ -1,0 +1,148 @@
+//! Chooses the files that lead to a restore point, and checks them.
+
+use super::Progress;
+use super::options::Point;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use storage_backup::{BackupSet, Entry, LocalCopy, Plan, Restorable, Store, Succession};
+use storage_crypto::{PublicKey, hex};
+
+/// Whose snapshots are accepted.
+pub(super) struct Trusted<'a> {
+    pub(super) cluster: [u8; 16],
+    pub(super) signer: PublicKey,
+    /// Whether the keyring holds a version of the root key.
+    pub(super) has_key: &'a (dyn Fn(u32) -> bool + Sync),
+}
+
+/// The files that are used, on this machine, checked.
+pub(super) struct Chosen {
+    pub(super) files: Vec<(Entry, PathBuf)>,
+    pub(super) place: String,
+    pub(super) store: Store,
+    /// The files of the timeline that is followed.
+    pub(super) followed: BackupSet,
+    pub(super) restorable: Restorable,
+    /// Where the last of the files is in the log.
+    pub(super) position: Vec<u8>,
+    pub(super) known: KnownTimelines,
+    _downloads: tempfile::TempDir,
+}
+
+/// All timelines of the cluster that the location shows, whether they are followed or not.
+pub(super) struct KnownTimelines {
+    pub(super) epochs: BTreeSet<u32>,
+    pub(super) successions: Vec<Succession>,
+}
+
+impl Chosen {
+    pub(super) fn last(&self) -> &Entry {
+        &self.files.last().expect("a plan starts with a full snapshot").0
+    }
+}
+
+pub(super) async fn open_store(place: &str) -> Result<Store, String> {
+    let place = place.to_owned();
+    raft::offload(move || Store::existing(&place)).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+}
+
+/// Chooses intact files, and downloads them if they are in an object store. A damaged file is bypassed if others reach the same point.
+pub(super) async fn choose(
+    store: Store,
+    at: Point,
+    epoch: Option<u32>,
+    trusted: &Trusted<'_>,
+    progress: Progress<'_>,
+) -> Result<Chosen, String> {
+    let downloads = tempfile::tempdir().map_err(|error| format!("cannot create a temporary directory: {error}"))?;
+    let (mut followed, known) = list(&store, epoch, trusted).await?;
+    let (mut copies, mut is_relisted) = (BTreeMap::<String, LocalCopy>::new(), false);
+    let plan = loop {
+        let plan = followed.usable_plan(at.into());
+        if let Ok(plan) = &plan {
+            let faults = check(&store, plan, downloads.path(), &mut copies, progress).await?;
+            if !faults.is_empty() {
+                followed.faults.extend(faults);
+                continue;
+            }
+        }
+        match accepted(plan, &followed, at) {
+            Ok(plan) => break plan,
+            Err(why) if is_relisted => return Err(format!("{}: {why}", store.place())),
+            // A running cluster may have changed the files since they were listed.
+            Err(_) => {
+                let faults = std::mem::take(&mut followed.faults);
+                (followed, is_relisted) = (list(&store, epoch, trusted).await?.0, true);
+                followed.faults.extend(faults);
+            }
+        }
+    };
+    for (name, why) in &followed.bad {
+        tracing::warn!(name, why, "skipping a snapshot whose manifest cannot be verified");
+    }
+    let restorable = store.restorable(&followed).await.map_err(|error| error.to_string())?;
+    let files = plan.files().map(|entry| (entry.clone(), copies[&entry.file].path.clone())).collect();
+    let (position, place) = (copies[&plan.last().file].position.clone(), store.place().to_owned());
+    Ok(Chosen { files, place, store, followed, restorable, position, known, _downloads: downloads })
+}
+
+/// The files of the timeline to follow.
+pub(super) async fn list(
+    store: &Store,
+    epoch: Option<u32>,
+    trusted: &Trusted<'_>,
+) -> Result<(BackupSet, KnownTimelines), String> {
+    let all = store.whole_set().await.map_err(|error| error.to_string())?;
+    let (cluster, signer) = (hex::encode(&trusted.cluster), trusted.signer.to_string());
+    let mut own = all.of_cluster(&cluster).filtered(|entry| entry.signer == signer);
+    if let (None, Some(other)) = (own.entries.first(), all.entries.first()) {
+        return Err(match all.entries.iter().find(|entry| entry.cluster == cluster) {
+            Some(forged) => format!("{} is signed by {}, not by {signer}", forged.file, forged.signer),
+            None => format!("{} belongs to cluster {}, but the seal file is of another one", other.file, other.cluster),
+        });
+    }
+    own.require_keys(trusted.has_key);
+    let timelines = store.timelines(&cluster).await.map_err(|error| error.to_string())?;
+    let followed = timelines.follow(&own, epoch).map_err(|error| format!("{}: {error}", store.place()))?;
+    let mut successions = timelines.successions;
+    successions.retain(|record| record.signer == signer);
+    let epochs = own.entries.iter().map(|entry| entry.epoch).chain(successions.iter().map(|record| record.epoch)).collect();
+    Ok((followed, KnownTimelines { epochs, successions }))
+}
+
+/// Adds the plan's intact files to `copies`, and returns the faults of the others.
+async fn check(
+    store: &Store,
+    plan: &Plan,
+    downloads: &Path,
+    copies: &mut BTreeMap<String, LocalCopy>,
+    progress: Progress<'_>,
+) -> Result<Vec<(String, String)>, String> {
+    let (mut faults, mut done) = (Vec::new(), 0);
+    // The newest first: a running cluster soon merges those.
+    for entry in plan.increments.iter().rev().chain([&plan.full]) {
+        progress("checking", done, plan.bytes());
+        done += entry.bytes;
+        if copies.contains_key(&entry.file) {
+            continue;
+        }
+        match store.checked_copy(entry, downloads).await.map_err(|error| error.to_string())? {
+            Ok(copy) => drop(copies.insert(entry.file.clone(), copy)),
+            Err(why) => {
+                tracing::warn!(why, "a backup file cannot be used");
+                faults.push((entry.file.clone(), why));
+            }
+        }
+    }
+    Ok(faults)
+}
+
+/// The newest state is never replaced by an older one without the operator's consent.
+fn accepted(plan: Result<Plan, String>, set: &BackupSet, at: Point) -> Result<Plan, String> {
+    let restorable = set.restorable();
+    match restorable.revision {
+        _ if at != Point::Newest || restorable.problem.is_none() => plan,
+        0 => Err(restorable.to_string()),
+        revision => Err(format!("{restorable}. To restore without the later records, add --at-revision {revision}")),
+    }
+}

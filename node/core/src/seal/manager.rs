@@ -1,0 +1,460 @@
+//! Which phase a node is in, and what it takes to get to the next: shares gathered, attempts counted, first keys made.
+
+mod init;
+
+use super::kms::Keeper;
+use super::rate_limit::Attempts;
+use super::setup_code;
+use super::share_pool::{self, Gathering, Origin};
+use super::store::{Custody, Unsealed, about};
+use super::unseal_key::{self, Given};
+use super::without_quorum::SealedAlone;
+use crate::clock::Clock;
+use crate::config::Config;
+use crate::engine::Sealing;
+use crate::platform::Ambient;
+use crate::status::Refused;
+use parking_lot::Mutex;
+use proto::v1;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use storage_crypto::seal_file::{SealFile, SealedWith};
+use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
+use zeroize::Zeroizing;
+
+/// Beside an uninitialized node's data: it has never started, so its identity is still to be made.
+pub const FIRST_START: &str = "first-start";
+
+/// The desk of one node's seal.
+pub struct SealDesk {
+    node: u64,
+    seal_path: PathBuf,
+    data: PathBuf,
+    ambient: Ambient,
+    phase: Mutex<Phase>,
+    attempts: Mutex<Attempts>,
+    /// Opened seals go to whoever starts the node with them; nobody does in a node that was started unsealed.
+    opened: Option<mpsc::Sender<Unsealed>>,
+    asked_to_seal: watch::Sender<bool>,
+    /// The service that keeps the seal key, where one does.
+    keeper: Keeper,
+    /// Whether that service is to be asked, and how often that was said anew: by a new phase, or by somebody.
+    service: watch::Sender<(bool, u64)>,
+}
+
+enum Phase {
+    Uninitialized,
+    Sealed {
+        file: Box<SealFile>,
+        shares: Gathering,
+        trouble: String,
+    },
+    /// Opened; the node is starting.
+    Opening {
+        file: Box<SealFile>,
+    },
+    Unsealed {
+        custody: Arc<Custody>,
+        sealing: Arc<Sealing>,
+    },
+    /// The node is stopping; its keys go with it.
+    Sealing {
+        file: Box<SealFile>,
+    },
+}
+
+/// The seal of a node that is sealed; nothing where it is open already, or opening.
+fn seal_to_open(phase: &Phase) -> Result<Option<Box<SealFile>>, Refused> {
+    match phase {
+        Phase::Sealed { file, .. } => Ok(Some(file.clone())),
+        Phase::Uninitialized => Err(uninitialized()),
+        Phase::Sealing { .. } => Err(Refused::unavailable("the node is being sealed: try again in a moment")),
+        Phase::Opening { .. } | Phase::Unsealed { .. } => Ok(None),
+    }
+}
+
+impl SealDesk {
+    /// The desk of a node, in the phase that its files say.
+    pub fn new(config: &Config, ambient: &Ambient, opened: Option<mpsc::Sender<Unsealed>>) -> Result<SealDesk, String> {
+        let phase = match own_seal(config)? {
+            None => Phase::Uninitialized,
+            Some(file) => sealed(file),
+        };
+        match &phase {
+            // A crash between the first keys and the end of the code leaves it here.
+            Phase::Sealed { .. } => setup_code::use_up(&*ambient.disk, &config.node.data),
+            _ if !setup_code::is_asked_for(&config.node.data) => tracing::warn!(
+                "this node is not initialized and has no setup code, so anyone who reaches it first can initialize it; a new \
+                 kit includes a setup code"
+            ),
+            _ => {}
+        }
+        Ok(SealDesk {
+            node: config.node.id,
+            seal_path: config.seal.file.clone(),
+            data: config.node.data.clone(),
+            ambient: ambient.clone(),
+            phase: Mutex::new(phase),
+            attempts: Mutex::new(Attempts::new(Instant::now())),
+            opened,
+            asked_to_seal: watch::channel(false).0,
+            keeper: Keeper::new(ambient, &config.seal),
+            service: watch::channel((true, 0)).0,
+        })
+    }
+
+    /// The service that keeps the seal key, where one does.
+    pub fn keeper(&self) -> &Keeper {
+        &self.keeper
+    }
+
+    /// Waits until the node is sealed by a seal that a service is to open: not while it was sealed on purpose. That seal.
+    pub(crate) async fn awaits_service(&self) -> SealFile {
+        let mut service = self.service.subscribe();
+        loop {
+            let wanted = service.borrow_and_update().0;
+            if let Some(file) = self.sealed_file().filter(|file| wanted && file.has_kms()) {
+                return file;
+            }
+            // The sender lives as long as `self`, so waiting cannot fail.
+            let _ = service.changed().await;
+        }
+    }
+
+    /// Whether this node has never had keys.
+    pub fn is_uninitialized(&self) -> bool {
+        matches!(&*self.phase.lock(), Phase::Uninitialized)
+    }
+
+    /// Changes when somebody has the service asked, from now on, or the phase does.
+    pub(crate) fn watch_service(&self) -> watch::Receiver<(bool, u64)> {
+        self.service.subscribe()
+    }
+
+    /// Has the service asked now, though the node was sealed on purpose or the service did not open the seal before: until it answers,
+    /// the node is sealed and no trouble is shown.
+    ///
+    /// # Errors
+    /// When it was sealed on purpose and somebody elsewhere asks: no key shows who he is, and it may have been sealed because of him.
+    pub fn ask_service(&self, origin: Origin) -> Result<(), Refused> {
+        self.attempts.lock().take(origin)?;
+        if !self.service.borrow().0 && !share_pool::is_here(origin) {
+            return Err(Refused::permission_denied(
+                "this node was sealed on purpose, and auto-unseal would open it for any caller: unseal it from the node's own \
+                 machine, or restart it",
+            ));
+        }
+        match &mut *self.phase.lock() {
+            Phase::Sealed { file, .. } if !file.has_kms() => {
+                return Err(Refused::invalid_argument(format!(
+                    "this seal is of kind {}, so a key management service cannot unseal it",
+                    file.kind()
+                )));
+            }
+            Phase::Sealed { trouble, .. } => trouble.clear(),
+            _ => {}
+        }
+        self.service.send_modify(|(wanted, said)| (*wanted, *said) = (true, *said + 1));
+        Ok(())
+    }
+
+    /// The node is starting with a seal that its service opened.
+    ///
+    /// False if an operator has unsealed it meanwhile. Their seal must be used then, or it would stay queued and undo the next sealing.
+    pub(super) fn opening(&self, unsealed: &Unsealed) -> bool {
+        let mut phase = self.phase.lock();
+        let is_sealed = matches!(*phase, Phase::Sealed { .. });
+        if is_sealed {
+            *phase = Phase::Opening { file: Box::new(unsealed.file.clone()) };
+        }
+        is_sealed
+    }
+
+    /// The seal file of a node that is unsealed.
+    pub fn unsealed_file(&self) -> Option<SealFile> {
+        let custody = match &*self.phase.lock() {
+            Phase::Unsealed { custody, .. } => custody.clone(),
+            _ => return None,
+        };
+        Some(custody.file())
+    }
+
+    fn is_sealed_now(&self) {
+        self.service.send_modify(|(_, said)| *said += 1);
+    }
+
+    /// The sealed file, where there is one and the node is sealed.
+    pub fn sealed_file(&self) -> Option<SealFile> {
+        match &*self.phase.lock() {
+            Phase::Sealed { file, .. } => Some(SealFile::clone(file)),
+            _ => None,
+        }
+    }
+
+    /// Says why the node did not unseal by itself, in general words: everybody may ask for them.
+    pub fn trouble(&self, what: String) {
+        if let Phase::Sealed { trouble, .. } = &mut *self.phase.lock() {
+            *trouble = what;
+        }
+    }
+
+    /// The node runs with this seal.
+    pub fn unsealed(&self, custody: Arc<Custody>, sealing: Arc<Sealing>) {
+        self.asked_to_seal.send_replace(false);
+        self.service.send_modify(|(wanted, _)| *wanted = true);
+        *self.phase.lock() = Phase::Unsealed { custody, sealing };
+    }
+
+    /// The node is about to forget its keys: what the desk knows of them goes now.
+    pub fn sealing(&self) {
+        let mut phase = self.phase.lock();
+        if let Phase::Unsealed { custody, .. } = &*phase {
+            let file = Box::new(custody.file());
+            *phase = Phase::Sealing { file };
+        }
+    }
+
+    /// The node has forgotten its keys.
+    pub fn sealed_again(&self) -> Result<(), String> {
+        let file = read_seal(&self.seal_path)?.ok_or_else(|| format!("{} is gone", self.seal_path.display()))?;
+        *self.phase.lock() = sealed(file);
+        self.is_sealed_now();
+        Ok(())
+    }
+
+    /// What the node reads the time from.
+    pub fn clock(&self) -> Arc<dyn Clock> {
+        self.ambient.clock.clone()
+    }
+
+    /// Whether the node can go on without its keys.
+    pub fn check_sealable(&self) -> Result<(), Refused> {
+        match self.opened {
+            Some(_) => Ok(()),
+            None => Err(Refused::failed_precondition("a development node cannot be sealed: stop it instead")),
+        }
+    }
+
+    /// Notes that the node is sealed without a record of it. Blocking.
+    pub fn note(&self, alone: &SealedAlone) -> Result<(), Refused> {
+        let written = alone.write(&*self.ambient.disk, &self.data);
+        written.map_err(|error| {
+            Refused::internal(format!("cannot save the marker that this node was sealed without an audit record: {error}"))
+        })
+    }
+
+    /// Asks for the keys to be forgotten.
+    pub fn ask_to_seal(&self) -> Result<(), Refused> {
+        self.check_sealable()?;
+        self.service.send_modify(|(wanted, _)| *wanted = false);
+        self.asked_to_seal.send_replace(true);
+        Ok(())
+    }
+
+    /// Waits until somebody asks for the keys to be forgotten.
+    pub async fn asked_to_seal(&self) {
+        let mut asked = self.asked_to_seal.subscribe();
+        // The sender lives as long as `self`, so waiting cannot fail.
+        let _ = asked.wait_for(|asked| *asked).await;
+    }
+
+    /// Where the node stands, in words that anybody may read.
+    pub fn status(&self) -> v1::SealStatusResponse {
+        let protection = storage_crypto::arena::memory_protection();
+        let empty = v1::SealStatusResponse {
+            node_id: self.node,
+            memory_locked: protection.locked,
+            memory_excluded_from_dumps: protection.excluded_from_dumps,
+            ..Default::default()
+        };
+        match &*self.phase.lock() {
+            Phase::Uninitialized => v1::SealStatusResponse { phase: "uninitialized".into(), ..empty },
+            Phase::Sealed { file, shares, trouble } => {
+                let progress = u32::try_from(shares.have()).unwrap_or(u32::MAX);
+                v1::SealStatusResponse { phase: "sealed".into(), progress, trouble: trouble.clone(), ..described(file, empty) }
+            }
+            Phase::Opening { file } => v1::SealStatusResponse { phase: "unsealing".into(), ..described(file, empty) },
+            Phase::Sealing { file } => v1::SealStatusResponse { phase: "sealing".into(), ..described(file, empty) },
+            Phase::Unsealed { custody, sealing } => v1::SealStatusResponse {
+                phase: "unsealed".into(),
+                root_versions: custody.roots(),
+                root_version: sealing.root_version(),
+                ..described(&custody.file(), empty)
+            },
+        }
+    }
+
+    /// Takes a share, a passphrase or a key. When it is enough, the node starts. Blocking.
+    pub fn unseal(&self, given: Given, origin: Origin) -> Result<(), Refused> {
+        let refused = |why: String| Refused::invalid_argument(why);
+        let Some(file) = seal_to_open(&self.phase.lock())? else { return Ok(()) };
+        if let (SealedWith::Shamir(set), Given::Share(text)) = (file.sealed_with(), &given) {
+            // What is no share is told so, and takes from nobody's measure.
+            share_pool::check(set, text).map_err(|error| refused(error.to_string()))?;
+            self.attempts.lock().take(origin)?;
+            self.take_share(text, origin)?;
+            if !self.has_shares_that_do_not_fit() {
+                self.attempts.lock().give_back(origin);
+            }
+            return Ok(());
+        }
+        self.attempts.lock().take(origin)?;
+        // It may take long: meanwhile the node tells where it stands.
+        let key = unseal_key::key_of(&file, &given).map_err(|error| error.answer(refused))?;
+        let opened = unseal_key::open(&file, key).map_err(refused)?;
+        let mut phase = self.phase.lock();
+        match seal_to_open(&phase)? {
+            Some(now) if now == file => self.hand_on(&mut phase, opened),
+            Some(_) => Err(Refused::unavailable("the seal was changed meanwhile: try again")),
+            None => Ok(()),
+        }
+    }
+
+    fn take_share(&self, text: &str, origin: Origin) -> Result<(), Refused> {
+        let refused = |why: String| Refused::invalid_argument(why);
+        let mut phase = self.phase.lock();
+        let Phase::Sealed { file, shares, .. } = &mut *phase else { return seal_to_open(&phase).map(drop) };
+        let SealedWith::Shamir(set) = file.sealed_with() else {
+            return Err(Refused::unavailable("the seal was changed meanwhile: try again"));
+        };
+        let added = shares.add(set, text, origin).map_err(|error| match error {
+            storage_crypto::ShareError::Duplicate { .. } => Refused::RepeatedShare(error.to_string()),
+            _ => refused(error.to_string()),
+        });
+        let Some(key) = added? else { return Ok(()) };
+        let opened = unseal_key::open(file, key).map_err(refused)?;
+        self.hand_on(&mut phase, opened)
+    }
+
+    /// Whether more shares were given than should be enough: then each further one is tried with many others.
+    fn has_shares_that_do_not_fit(&self) -> bool {
+        match &*self.phase.lock() {
+            Phase::Sealed { file, shares, .. } => file.shamir().is_some_and(|set| shares.have() >= usize::from(set.threshold)),
+            _ => false,
+        }
+    }
+
+    fn hand_on(&self, phase: &mut Phase, opened: Unsealed) -> Result<(), Refused> {
+        let file = Box::new(opened.file.clone());
+        let sender = self.opened.as_ref().ok_or_else(|| Refused::failed_precondition("this node was started unsealed"))?;
+        sender.try_send(opened).map_err(|_| Refused::unavailable("the node is starting already"))?;
+        *phase = Phase::Opening { file };
+        Ok(())
+    }
+
+    /// Whether these open the current seal, on a node that has opened it. Blocking.
+    pub fn prove(&self, current: &[Zeroizing<String>], origin: Origin) -> Result<(), Refused> {
+        self.attempts.lock().take(origin)?;
+        let custody = match &*self.phase.lock() {
+            Phase::Unsealed { custody, .. } => custody.clone(),
+            _ => return Err(Refused::failed_precondition("this node is sealed: unseal it first")),
+        };
+        let file = custody.file();
+        let proof = unseal_key::key_for(&file, current).map_err(|error| error.answer(Refused::permission_denied))?;
+        if custody.is_opened_by(&proof) {
+            return Ok(());
+        }
+        Err(Refused::permission_denied(format!("this is not the {} of the current seal", file.kind())))
+    }
+
+    /// Forgets the shares that were given from there. Nobody takes back what others gave.
+    pub fn reset(&self, origin: Origin) -> Result<(), Refused> {
+        self.attempts.lock().take(origin)?;
+        if let Phase::Sealed { shares, .. } = &mut *self.phase.lock() {
+            shares.forget(origin);
+        }
+        Ok(())
+    }
+}
+
+fn uninitialized() -> Refused {
+    Refused::failed_precondition(
+        "this node belongs to no cluster yet: run holdfast operator init on one node, which distributes its seal file to the \
+         others",
+    )
+}
+
+fn sealed(file: SealFile) -> Phase {
+    Phase::Sealed { file: Box::new(file), shares: Gathering::default(), trouble: String::new() }
+}
+
+/// The seal file of a node; none where the node is still to get its first keys.
+///
+/// # Errors
+/// When it cannot be read, or is missing beside the data of a node that had one.
+pub fn own_seal(config: &Config) -> Result<Option<SealFile>, String> {
+    let (found, path) = (read_seal(&config.seal.file)?, config.seal.file.display());
+    match init::trace_of_keys(&config.node.data).filter(|_| found.is_none()) {
+        Some(trace) => Err(format!("seal file {path} is missing, and {trace} in the data directory says that this node had one")),
+        None => Ok(found),
+    }
+}
+
+/// The seal file, if there is one.
+pub fn read_seal(path: &Path) -> Result<Option<SealFile>, String> {
+    match std::fs::read(path) {
+        Ok(bytes) => SealFile::parse(&bytes).map(Some).map_err(|error| format!("seal file {}: {error}", path.display())),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(format!("setting seal.file: read {}: {error}", path.display())),
+    }
+}
+
+fn described(file: &SealFile, status: v1::SealStatusResponse) -> v1::SealStatusResponse {
+    let seal = about(file);
+    v1::SealStatusResponse {
+        kind: file.kind().to_string(),
+        additional_kinds: file.additional().iter().map(|seal| seal.kind.to_string()).collect(),
+        shares: seal.shares,
+        threshold: seal.threshold,
+        set_id: seal.set,
+        generation: seal.generation,
+        cluster_id: file.cluster().to_vec().into(),
+        ..status
+    }
+}
+
+#[cfg(test)]
+impl SealDesk {
+    /// The desk of a sealed node, for tests of who opens its seal.
+    pub fn of_test(directory: &Path, ambient: &Ambient, file: &SealFile) -> SealDesk {
+        let path = directory.join("seal.json");
+        std::fs::write(&path, file.to_json()).expect("a fresh directory takes a file");
+        SealDesk {
+            node: 1,
+            seal_path: path,
+            data: directory.to_owned(),
+            ambient: ambient.clone(),
+            phase: Mutex::new(sealed(file.clone())),
+            attempts: Mutex::new(Attempts::new(Instant::now())),
+            opened: Some(mpsc::channel(1).0),
+            asked_to_seal: watch::channel(false).0,
+            keeper: Keeper::of_test(ambient),
+            service: watch::channel((true, 0)).0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::status::Code;
+    use storage_crypto::{OsEntropy, Ring, SealKey};
+
+    #[test]
+    fn whoever_brings_true_shares_again_and_again_uses_up_no_attempts_and_forged_ones_do() {
+        let (key, shares) = SealKey::split(3, 5, &OsEntropy).unwrap();
+        let file = SealFile::create(&key, &[7; 16], &Ring::generate(&OsEntropy), 1, &OsEntropy).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let desk = SealDesk::of_test(directory.path(), &Ambient::real(), &file);
+        let give = |share: &str| desk.unseal(Given::Share(Zeroizing::new(share.to_owned())), None);
+        for _ in 0..20 {
+            shares[..2].iter().for_each(|share| give(&share.text()).unwrap());
+            *desk.phase.lock() = sealed(file.clone());
+        }
+        shares[..2].iter().for_each(|share| give(&share.text()).unwrap());
+        // The same share, once more each time.
+        let refused: Vec<_> = (0..20).map(|_| give(&shares[0].text()).unwrap_err().code()).collect();
+        assert!(refused.starts_with(&[Code::InvalidArgument; 12]) && refused.ends_with(&[Code::ResourceExhausted]));
+    }
+}

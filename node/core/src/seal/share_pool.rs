@@ -1,0 +1,271 @@
+//! Shares on their way to being enough. Anybody who reaches the port may give one, and its checksum proves no origin: a forged share
+//! must neither take the place of a true one nor cost the others what they gave. So all that could be true are kept, by where they came
+//! from, and whichever of them fit together are the key. What is given on the node's own machine gives way to nobody else's.
+
+use crate::network::{Network, network};
+use std::collections::{BTreeMap, BTreeSet};
+use storage_crypto::Share;
+use storage_crypto::seal_key::SealKey;
+use storage_crypto::shamir::Shares;
+use storage_crypto::share::{ShareError, ShareSet};
+use zeroize::Zeroizing;
+
+/// Whether a text is a share of this set at all: its form and its checksum. It costs next to nothing.
+///
+/// # Errors
+/// When it is not.
+pub(crate) fn check(set: &ShareSet, text: &str) -> Result<(), ShareError> {
+    Shares::new(set).add(text).map(drop)
+}
+
+/// Shares kept, beyond those of a set once; more make the place that gave most forget its oldest.
+const SPARE: usize = 32;
+/// Shares that are combined to find the key that a new one may give: 10,000 combinations of three, 1,000 of 32, each about 40 ms of work.
+/// Shares of places that gave few are tried first, so that who gives many hides nothing.
+const COMBINED_MAX: usize = 32 << 10;
+
+/// Where a share came from. Shares of one network are counted together.
+pub(crate) type Origin = Network;
+
+/// Whether somebody asks on the node's own machine.
+pub(crate) fn is_here(origin: Origin) -> bool {
+    origin.is_none_or(|address| address.to_canonical().is_loopback())
+}
+
+struct Candidate {
+    origin: Origin,
+    is_here: bool,
+    index: u8,
+    text: Zeroizing<String>,
+}
+
+impl Candidate {
+    /// Its number, as a bit. Invariant: a set has fewer than 64 shares.
+    fn bit(&self) -> u64 {
+        1_u64.wrapping_shl(self.index.into())
+    }
+}
+
+/// What was given so far, the oldest first.
+#[derive(Default)]
+pub(crate) struct Gathering {
+    given: Vec<Candidate>,
+}
+
+impl Gathering {
+    /// How many different shares were given.
+    pub(crate) fn have(&self) -> usize {
+        self.given.iter().map(|candidate| candidate.index).collect::<BTreeSet<_>>().len()
+    }
+
+    /// Forgets what was given from there.
+    pub(crate) fn forget(&mut self, origin: Origin) {
+        let origin = origin.map(network);
+        self.given.retain(|candidate| candidate.origin != origin);
+    }
+
+    /// Takes one more share; the key, where some of what was given make it.
+    ///
+    /// # Errors
+    /// When the text is no share of this set, was given already, or those that should be enough by now are not.
+    pub(crate) fn add(&mut self, set: &ShareSet, text: &str, origin: Origin) -> Result<Option<SealKey>, ShareError> {
+        check(set, text)?;
+        let share = Share::parse(text)?;
+        let (index, text) = (share.index(), share.text());
+        let known = self.given.iter().any(|candidate| blake3::hash(candidate.text.as_bytes()) == blake3::hash(text.as_bytes()));
+        if known {
+            let have = u8::try_from(self.have()).unwrap_or(u8::MAX);
+            return Err(ShareError::Duplicate { index, have, need: set.threshold });
+        }
+        self.given.push(Candidate { origin: origin.map(network), is_here: is_here(origin), index, text });
+        if self.given.len() > usize::from(set.shares) + SPARE {
+            self.forget_one(set);
+        }
+        if self.have() < usize::from(set.threshold) {
+            return Ok(None);
+        }
+        self.combined(set).map(Some)
+    }
+
+    fn by_origin(&self) -> BTreeMap<Origin, usize> {
+        let mut counts = BTreeMap::new();
+        self.given.iter().for_each(|candidate| *counts.entry(candidate.origin).or_default() += 1);
+        counts
+    }
+
+    /// Makes room for the newest: by the oldest of the network that gave most. Who gives a whole set, as from one bastion, does not drive
+    /// out his own.
+    fn forget_one(&mut self, set: &ShareSet) {
+        let counts = self.by_origin();
+        let Some(newest) = self.given.last().map(|newest| newest.origin) else { return };
+        let may_go = |candidate: &&Candidate| {
+            let is_whole_set = candidate.origin == newest && counts[&newest] <= usize::from(set.shares);
+            !candidate.is_here && !is_whole_set
+        };
+        let most = self.given.iter().filter(may_go).map(|candidate| counts[&candidate.origin]).max();
+        let goes = |candidate: &Candidate| may_go(&candidate) && Some(counts[&candidate.origin]) == most;
+        let at = self.given.iter().position(goes).unwrap_or_default();
+        self.given.remove(at);
+    }
+
+    /// The key of the first shares that fit together, the newest among them.
+    fn combined(&self, set: &ShareSet) -> Result<SealKey, ShareError> {
+        let counts = self.by_origin();
+        let Some((newest, older)) = self.given.split_last() else { return Err(ShareError::WrongKey) };
+        let mut older: Vec<&Candidate> = older.iter().filter(|candidate| candidate.index != newest.index).collect();
+        older.sort_by_key(|candidate| (candidate.origin != newest.origin, counts.get(&candidate.origin).copied().unwrap_or(0)));
+        let mut work = COMBINED_MAX;
+        let mut chosen = vec![newest];
+        pick(set, &older, &mut chosen, &mut work).ok_or(ShareError::WrongKey)
+    }
+}
+
+/// Adds shares to those that are chosen until there are enough, one way after the other. `work` is how many may still be combined.
+fn pick<'a>(set: &ShareSet, from: &[&'a Candidate], chosen: &mut Vec<&'a Candidate>, work: &mut usize) -> Option<SealKey> {
+    let missing = u32::from(set.threshold).saturating_sub(u32::try_from(chosen.len()).unwrap_or(u32::MAX));
+    if missing == 0 {
+        *work = work.saturating_sub(chosen.len());
+        let mut shares = Shares::new(set);
+        chosen.iter().try_for_each(|candidate| shares.add(&candidate.text).map(drop)).ok()?;
+        return SealKey::from_shares(&shares).ok();
+    }
+    let taken = chosen.iter().fold(0, |taken, candidate| taken | candidate.bit());
+    // The numbers of the shares before the next one. Where they are too few, no choice among them is ever enough.
+    let mut before = 0;
+    for (at, next) in from.iter().enumerate() {
+        if *work == 0 {
+            return None;
+        }
+        let others = before & !taken & !next.bit();
+        before |= next.bit();
+        if taken & next.bit() != 0 || others.count_ones() + 1 < missing {
+            continue;
+        }
+        chosen.push(next);
+        let found = pick(set, &from[..at], chosen, work);
+        chosen.pop();
+        if found.is_some() {
+            return found;
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+    use storage_crypto::entropy::{Entropy, OsEntropy};
+    use storage_crypto::root_keyring::Ring;
+    use storage_crypto::seal_file::{SealFile, SealedWith};
+
+    const ANA: Origin = Some(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)));
+    const BOB: Origin = Some(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2)));
+    const EVE: Origin = Some(IpAddr::V4(Ipv4Addr::new(203, 0, 113, 9)));
+
+    /// Names every set the same, as whoever has seen the status of a node can name his own.
+    struct OneSet;
+
+    impl Entropy for OneSet {
+        fn fill(&self, bytes: &mut [u8]) {
+            if bytes.len() == 8 { bytes.fill(7) } else { OsEntropy.fill(bytes) }
+        }
+    }
+
+    /// A set of three of five, and its shares.
+    fn split() -> (ShareSet, Vec<String>) {
+        split_into(3, 5)
+    }
+
+    fn split_into(threshold: u8, shares: u8) -> (ShareSet, Vec<String>) {
+        let (key, shares) = SealKey::split(threshold, shares, &OneSet).unwrap();
+        let file = SealFile::create(&key, &[1; 16], &Ring::generate(&OsEntropy), 1, &OsEntropy).unwrap();
+        let SealedWith::Shamir(set) = file.sealed_with().clone() else { panic!("it is a set of shares") };
+        (set, shares.iter().map(|share| share.text().to_string()).collect())
+    }
+
+    #[test]
+    fn shares_that_fit_together_are_the_key_whoever_gave_others_before() {
+        let ((set, shares), (_, forged)) = (split(), split());
+        let mut gathering = Gathering::default();
+        for text in &forged[..2] {
+            assert!(gathering.add(&set, text, EVE).unwrap().is_none());
+        }
+        // The forged ones have the places of 1 and 2; three true ones are enough all the same.
+        assert!(matches!(gathering.add(&set, &shares[2], ANA), Err(ShareError::WrongKey)));
+        assert!(matches!(gathering.add(&set, &shares[0], ANA), Err(ShareError::WrongKey)));
+        assert!(gathering.add(&set, &shares[1], BOB).unwrap().is_some());
+    }
+
+    #[test]
+    fn a_share_counts_once_and_who_takes_his_back_takes_nobody_elses() {
+        let (set, shares) = split();
+        let mut gathering = Gathering::default();
+        gathering.add(&set, &shares[0], ANA).unwrap();
+        assert!(matches!(gathering.add(&set, &shares[0], BOB), Err(ShareError::Duplicate { index: 1, have: 1, need: 3 })));
+        gathering.add(&set, &shares[1], BOB).unwrap();
+        gathering.forget(EVE);
+        assert_eq!(gathering.have(), 2);
+        gathering.forget(BOB);
+        assert_eq!(gathering.have(), 1);
+    }
+
+    #[test]
+    fn a_flood_of_forged_shares_drives_out_only_its_own() {
+        let (set, shares) = split();
+        let mut gathering = Gathering::default();
+        gathering.add(&set, &shares[0], ANA).unwrap();
+        gathering.add(&set, &shares[1], BOB).unwrap();
+        for _ in 0..12 {
+            for forged in split().1 {
+                drop(gathering.add(&set, &forged, EVE));
+            }
+        }
+        assert!(gathering.given.len() <= usize::from(set.shares) + SPARE);
+        assert!(gathering.add(&set, &shares[4], ANA).unwrap().is_some());
+    }
+
+    #[test]
+    fn forged_shares_of_many_networks_keep_out_neither_a_bastion_nor_the_nodes_own_machine() {
+        let (set, shares) = split();
+        let eve = |last: u8| Some(IpAddr::V4(Ipv4Addr::new(203, 0, 113, last)));
+        for people in [ANA, Some(IpAddr::V4(Ipv4Addr::LOCALHOST))] {
+            let mut gathering = Gathering::default();
+            (0..60).for_each(|last| drop(gathering.add(&set, &split().1[2], eve(last))));
+            drop(gathering.add(&set, &shares[0], people));
+            drop(gathering.add(&set, &shares[1], people));
+            if is_here(people) {
+                (60..255).for_each(|last| drop(gathering.add(&set, &split().1[2], eve(last))));
+            }
+            assert!(gathering.add(&set, &shares[4], people).unwrap().is_some(), "{people:?}");
+        }
+    }
+
+    #[test]
+    fn forged_shares_that_make_no_key_are_given_up_soon_where_many_are_needed() {
+        let (set, shares) = split_into(20, 20);
+        let mut gathering = Gathering::default();
+        // Three numbers many times, and all others once: without one of those, whatever is chosen of the rest is too little.
+        let others = split_into(20, 20).1.split_off(3);
+        let same = (0..10).flat_map(|_| split_into(20, 20).1.into_iter().take(3));
+        for text in others.into_iter().take(16).chain(same) {
+            assert!(gathering.add(&set, &text, EVE).unwrap().is_none());
+        }
+        let began = std::time::Instant::now();
+        assert!(matches!(gathering.add(&set, &shares[19], ANA), Err(ShareError::WrongKey)));
+        assert!(began.elapsed().as_secs() < 5, "{:?}", began.elapsed());
+    }
+
+    #[test]
+    fn a_flood_from_many_addresses_of_one_network_drives_out_only_its_own() {
+        let (set, shares) = split();
+        let mut gathering = Gathering::default();
+        gathering.add(&set, &shares[0], ANA).unwrap();
+        gathering.add(&set, &shares[1], ANA).unwrap();
+        for host in 0..60 {
+            let eve = Some(IpAddr::V6(Ipv6Addr::from_bits((0x2001_0db8 << 96) + host)));
+            drop(gathering.add(&set, &split().1[2], eve));
+        }
+        assert!(gathering.add(&set, &shares[4], ANA).unwrap().is_some());
+    }
+}

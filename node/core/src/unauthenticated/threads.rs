@@ -1,0 +1,88 @@
+//! Threads that give way to those that answer callers. On one of them strangers are let in: a handshake takes up to a millisecond of processor
+//! time, and on a worker thread the calls of others would wait for it. The others hash passwords during a flood of logins.
+//!
+//! A socket stays with the runtime that has accepted it, wherever it is polled. So a connection that was let in here goes on there as it is.
+
+use super::PASSWORD_HASHES;
+use super::rate_limit::Buckets;
+use parking_lot::Mutex;
+use std::future::pending;
+use std::io;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+use storage::workers;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+/// Their name, as `ps -L` shows it.
+const NAME: &str = "strangers";
+
+/// By how much they give way to other threads. Where all processors are busy each still has about a tenth of one, and the handshakes that
+/// strangers are allowed take less. With the lowest priority nobody new might get in then, and worker threads would wait for their locks.
+const GIVES_WAY_BY: i32 = 10;
+
+/// Where strangers are let in. It starts when it is first needed, and ends with the process, whose nodes share it.
+static HANDLE: LazyLock<Option<&'static Handle>> = LazyLock::new(|| {
+    start().inspect_err(|error| tracing::warn!(%error, "no separate threads could be started for TLS handshakes, so they share the threads that serve requests")).ok()
+});
+
+/// What is left of [`PASSWORD_HASHES`].
+static HASH_BUDGET: LazyLock<Mutex<Buckets<()>>> = LazyLock::new(|| Mutex::new(Buckets::new(PASSWORD_HASHES, 1)));
+
+/// Set by [`keep_normal_priority`].
+static NORMAL_PRIORITY: AtomicBool = AtomicBool::new(false);
+
+/// From now on, handshakes and password checks of this process run on the ordinary threads.
+pub fn keep_normal_priority() {
+    NORMAL_PRIORITY.store(true, Ordering::Relaxed);
+}
+
+/// Where strangers are let in; `None` where the system gave no thread for it, or after [`keep_normal_priority`].
+pub fn handle() -> Option<&'static Handle> {
+    if NORMAL_PRIORITY.load(Ordering::Relaxed) { None } else { *HANDLE }
+}
+
+/// Runs one password hash: at normal priority within [`PASSWORD_HASHES`], and at low priority beyond it. Low priority also yields to every
+/// other process, so on a busy host it would make an ordinary login time out.
+///
+/// The caller limits how many run at the same time. `work` must not start threads: they would keep the low priority.
+pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    let is_flood = HASH_BUDGET.lock().take(&(), 1.0, Instant::now()).is_err();
+    match handle() {
+        Some(threads) if is_flood => threads.spawn_blocking(work),
+        _ => tokio::task::spawn_blocking(work),
+    }
+}
+
+fn start() -> io::Result<&'static Handle> {
+    let give_way = || workers::give_way(GIVES_WAY_BY);
+    let runtime = Builder::new_current_thread().enable_time().thread_name(NAME).on_thread_start(give_way).build()?;
+    // Never dropped, as its first thread never ends.
+    let runtime: &'static Runtime = Box::leak(Box::new(runtime));
+    std::thread::Builder::new().name(NAME.to_owned()).spawn(move || {
+        give_way();
+        runtime.block_on(pending::<()>());
+    })?;
+    Ok(runtime.handle())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn handshakes_and_floods_of_hashes_have_low_priority_and_ordinary_hashes_do_not() {
+        let look = || (std::thread::current().name().map(str::to_owned), rustix::process::getpriority_process(None).unwrap());
+        let normal = look().1;
+        for _ in 0..PASSWORD_HASHES.most as usize {
+            assert_eq!(spawn_blocking(look).await.unwrap().1, normal);
+        }
+        let looked = [handle().unwrap().spawn(async move { look() }).await, spawn_blocking(look).await];
+        for (name, priority) in looked.map(Result::unwrap) {
+            assert!(name.as_deref() == Some(NAME) && priority >= GIVES_WAY_BY, "{name:?} has priority {priority}");
+        }
+        tokio::time::advance(std::time::Duration::from_secs(3)).await;
+        assert_eq!(spawn_blocking(look).await.unwrap().1, normal, "the budget refills after a flood");
+    }
+}

@@ -1,0 +1,230 @@
+//! What is noticed about requests as they are decided: violations, bursts of denials, new addresses. It is raised as alerts.
+
+use super::isolation::is_stray_read;
+use crate::decide::Context;
+use crate::decide::areas::{credentials, people};
+use crate::event::Event;
+use crate::guard::{AlertKind, GuardEvent, Severity};
+use crate::identity::LoginSource;
+use crate::ids::{PrincipalName, Stamp};
+use crate::limits;
+use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation};
+use crate::rejection::Rejection;
+use crate::state::State;
+use crate::token::Token;
+use std::collections::HashMap;
+
+/// The event that raises an alert, for the decision that it belongs to. `subject` is whom or what it concerns: within ten minutes
+/// the same kind with the same subject is one alert that counts up. `None` when it was counted so often that more says nothing.
+#[must_use]
+pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, text: impl Into<String>) -> Option<Event> {
+    let subject = limits::cut(printable(subject), limits::ALERT_SUBJECT_BYTES_MAX);
+    let repeated = state.guard.outbox.repeated(kind, &subject, state.stamp);
+    if repeated.is_some_and(|alert| alert.count >= limits::ALERT_COUNT_MAX && alert.severity >= severity) {
+        return None;
+    }
+    let text = limits::cut(printable(&text.into()), limits::ALERT_TEXT_BYTES_MAX);
+    Some(Event::Guard(GuardEvent::AlertRaised { kind, severity, subject, text }))
+}
+
+/// Notifies the approvers of a new request. `noun` is the CLI's command for it, and `summary` says what is requested.
+/// The reason comes last, so that a long one does not push out the commands.
+pub(crate) fn approval_request(
+    state: &State,
+    noun: &str,
+    id: u64,
+    requester: &PrincipalName,
+    summary: &str,
+    reason: &str,
+) -> Option<Event> {
+    if state.members().level() < MAINTENANCE_LEVEL {
+        return None;
+    }
+    let requester = state.display_name(requester.as_str()).unwrap_or_else(|| requester.to_string());
+    let reason = if reason.is_empty() { String::new() } else { format!(" Reason: {reason}") };
+    let text = format!(
+        "{requester} requests approval: {summary}. Review it with `holdfast {noun} get {id}`, then run \
+         `holdfast {noun} approve {id}`.{reason}"
+    );
+    alert(state, AlertKind::Approval, Severity::Note, &format!("{noun} {id}"), text)
+}
+
+/// Tells the requester what became of a request. `outcome` is its new state, such as `rejected`.
+pub(crate) fn approval_outcome(
+    state: &State,
+    (noun, id, requester): (&str, u64, &PrincipalName),
+    outcome: &str,
+    by: Option<&PrincipalName>,
+    reason: &str,
+) -> Option<Event> {
+    if state.members().level() < APPROVALS_LEVEL || by == Some(requester) {
+        return None;
+    }
+    let what = by.map_or_else(|| format!("has {outcome}"), |by| format!("was {outcome} by {}", state.label(by)));
+    let reason = if reason.is_empty() { String::new() } else { format!(" Reason: {reason}") };
+    let text = format!("Request {id} of {} {what}. See `holdfast {noun} get {id}`.{reason}", state.label(requester));
+    alert(state, AlertKind::ApprovalOutcome, Severity::Note, &format!("{noun} {id} {outcome}"), text)
+}
+
+/// Alerts quote what users typed, and are read in mail and terminals. Control characters and bidirectional overrides are escaped.
+pub(crate) fn printable(text: &str) -> String {
+    let mut safe = String::with_capacity(text.len());
+    for character in text.chars() {
+        let is_active = character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if is_active { safe.extend(character.escape_default()) } else { safe.push(character) }
+    }
+    safe
+}
+
+/// Denials of the last minute, as the leader remembers them. They go with the leader: a burst is noticed by whoever saw it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Recent {
+    /// By principal, or by address where no valid token was shown: since when, how many, and whether one was a write.
+    /// Invariant: bounded.
+    denials: HashMap<String, (Stamp, u32, bool)>,
+}
+
+impl Recent {
+    /// Counts a denied request; `true` when they have become a burst just now. Writes count once: an import makes one for each key.
+    fn denied(&mut self, who: &str, now: Stamp, is_write: bool) -> bool {
+        let expired = |since: Stamp| now >= since.plus_ms(limits::BURST_WINDOW_MS);
+        if self.denials.len() >= limits::BURST_PRINCIPALS_MAX && !self.denials.contains_key(who) {
+            self.denials.retain(|_, (since, ..)| !expired(*since));
+            if self.denials.len() >= limits::BURST_PRINCIPALS_MAX {
+                self.denials.clear();
+            }
+        }
+        let (since, denied, has_write) = self.denials.entry(who.to_owned()).or_insert((now, 0, false));
+        if expired(*since) {
+            (*since, *denied, *has_write) = (now, 0, false);
+        }
+        if is_write && std::mem::replace(has_write, true) {
+            return false;
+        }
+        *denied = denied.saturating_add(1);
+        *denied == limits::BURST_DENIALS
+    }
+}
+
+/// What goes with the events of a decision. It costs next to nothing where nobody is refused and the address is known.
+pub(crate) fn of_decision(
+    state: &State,
+    context: &Context,
+    token: Option<&Token>,
+    recent: &mut Recent,
+    events: &[Event],
+) -> Vec<Event> {
+    let mut noticed = Vec::new();
+    let mut denied = None;
+    for event in events {
+        noticed.extend(super::event_alerts::of_event(state, context, token, event));
+        if let (Event::Identity(event), Some(token)) = (event, token) {
+            noticed.extend(credentials::accompanying_records(state, token, event, context.stamp));
+            noticed.extend(people::role_record(state, token, event, context.stamp));
+        }
+        if let Some(token) = token {
+            noticed.extend(people::provider_records(state, token, event, context.stamp));
+        }
+        let Event::Refused { operation, rejection, .. } = event else { continue };
+        denied = denied.or(rejection.is_denial().then_some(*operation));
+        let raised = of_rejection(state, context.stamp, token, *operation, rejection);
+        noticed.extend(raised.filter(|raised| !noticed.iter().any(|known| concerns_same(known, raised))));
+    }
+    if let Some(operation) = denied {
+        noticed.extend(of_denials(state, context, token, recent, operation));
+    }
+    if let (Some(token), Some(address)) = (token, context.address) {
+        noticed.extend(of_address(state, &token.principal, address, context.stamp));
+    }
+    noticed
+}
+
+/// A message often repeats within one decision: one alert is enough.
+fn concerns_same(one: &Event, other: &Event) -> bool {
+    match (one, other) {
+        (
+            Event::Guard(GuardEvent::AlertRaised { kind, subject, .. }),
+            Event::Guard(GuardEvent::AlertRaised { kind: kind2, subject: subject2, .. }),
+        ) => (kind, subject) == (kind2, subject2),
+        _ => false,
+    }
+}
+
+fn of_rejection(state: &State, now: Stamp, token: Option<&Token>, operation: Operation, rejection: &Rejection) -> Option<Event> {
+    match rejection {
+        Rejection::Violation { principal, subject, environment, .. } => {
+            let concerns = format!("{principal} in {environment}");
+            let text = format!("{principal} tried to access {subject} in {environment}, an environment that it has no access to");
+            let earlier = state.guard.outbox.repeated(AlertKind::Violation, &concerns, now);
+            let is_persistent = earlier.is_some_and(|alert| alert.count + 1 >= u64::from(limits::BURST_DENIALS));
+            // Below this level, a note would keep a later critical alert from its sinks.
+            let is_mistake = state.members().level() >= MAINTENANCE_LEVEL && is_likely_mistake(state, token, operation);
+            let is_recent = earlier.is_some_and(|alert| now < alert.last.plus_ms(limits::BURST_WINDOW_MS / 2));
+            if is_mistake && operation == Operation::SecretPut && is_recent {
+                // An import is one attempt, but writes that go on for minutes are many.
+                return None;
+            }
+            let is_note = is_mistake && !is_persistent;
+            alert(state, AlertKind::Violation, if is_note { Severity::Note } else { Severity::Critical }, &concerns, text)
+        }
+        Rejection::Denied { principal, subject, environment, .. }
+            if operation == Operation::SecretRead && token.is_some_and(|token| is_stray_read(state, token, rejection)) =>
+        {
+            // With a subject of its own, it does not count towards a critical alert.
+            let text = format!("{principal} tried to read {subject} in {environment}, where it may read no values");
+            alert(state, AlertKind::Violation, Severity::Note, &format!("{principal} reading in {environment}"), text)
+        }
+        Rejection::Throttled { what, .. } => {
+            let who = token.map_or("an unauthenticated client", |token| token.principal.as_str());
+            alert(state, AlertKind::Throttled, Severity::Warning, who, what.clone())
+        }
+        Rejection::AgainstRule { path, environment, rule, .. } => {
+            let who = token.map_or("somebody", |token| token.principal.as_str());
+            let text = format!("{who} tried to put a value at {environment}:{path} that rule {rule} refuses");
+            alert(state, AlertKind::Governance, Severity::Note, &format!("{who}: rule {rule}"), text)
+        }
+        _ => None,
+    }
+}
+
+/// People mistype environments, and a listing asks for no value. A program that asks for one is misconfigured, or its token is stolen.
+fn is_likely_mistake(state: &State, token: Option<&Token>, operation: Operation) -> bool {
+    match token.and_then(|token| state.identity.login_source(&token.principal)) {
+        Some(LoginSource::User(_)) => true,
+        Some(LoginSource::Issuer(issuer)) if state.identifies_people(issuer) => true,
+        _ => operation == Operation::SecretList,
+    }
+}
+
+fn of_denials(
+    state: &State,
+    context: &Context,
+    token: Option<&Token>,
+    recent: &mut Recent,
+    operation: Operation,
+) -> Option<Event> {
+    let who = match (token, context.address) {
+        (Some(token), _) => token.principal.to_string(),
+        (None, Some(address)) => format!("address {address}"),
+        (None, None) => "an unauthenticated client".to_owned(),
+    };
+    if !recent.denied(&who, context.stamp, token.is_some() && operation == Operation::SecretPut) {
+        return None;
+    }
+    let text = format!("{who} was denied {} times or more within a minute", limits::BURST_DENIALS);
+    alert(state, AlertKind::Refusals, Severity::Warning, &who, text)
+}
+
+/// An address that the principal never came from before is remembered, and told of where it is not the first one.
+fn of_address(state: &State, principal: &PrincipalName, address: std::net::IpAddr, now: Stamp) -> Vec<Event> {
+    let known = state.guard.known.of(principal);
+    if known.is_some_and(|known| !known.is_new(address, now)) {
+        return Vec::new();
+    }
+    let mut events = vec![Event::Guard(GuardEvent::AddressSeen { principal: principal.clone(), address })];
+    if known.is_some() {
+        let text = format!("{principal} connected from {address} for the first time");
+        events.extend(alert(state, AlertKind::NewAddress, Severity::Note, principal.as_str(), text));
+    }
+    events
+}

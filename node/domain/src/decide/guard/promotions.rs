@@ -1,0 +1,320 @@
+//! What a request about promotions leads to.
+
+use super::alerts;
+use crate::decide::areas::changes::approvers;
+use crate::decide::secrets::{Adding, check_valid};
+use crate::decide::{Answer, Decided, Desk, quota};
+use crate::event::{Cause, Event, PromotedFrom};
+use crate::guard::{AlertKind, GuardEvent, Promotion, PromotionItem, PromotionState, Severity};
+use crate::ids::EnvironmentName;
+use crate::limits;
+use crate::operation::{FOLDERS_LEVEL, Operation};
+use crate::policy::Capability;
+use crate::quantity;
+use crate::rejection::Rejection;
+use crate::sealed::Sealed;
+use crate::secret::AboutChange;
+use proto_record::codec;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+impl Desk<'_> {
+    pub(super) fn plan_promotion(&self, from: EnvironmentName, to: EnvironmentName, items: Vec<PromotionItem>) -> Decided {
+        check_shape(&from, &to, &items, self.state.members.level())?;
+        self.permit_promotion(&from, &to, &items)?;
+        let items = self.as_told(&from, &to, items);
+        self.check_own_plans(&from, &to, &items)?;
+        self.check_fresh(&from, &to, &items)?;
+        let plan = Promotion {
+            id: self.seq(0).0,
+            from,
+            to,
+            items,
+            requested_by: self.token.principal.clone(),
+            created: self.context.stamp,
+            approved_by: Vec::new(),
+            state: PromotionState::Open,
+        };
+        let summary =
+            format!("promote {} from {} to {}", quantity::count(plan.items.len(), "secret", "secrets"), plan.from, plan.to);
+        let notification = alerts::approval_request(self.state, "promote", plan.id, &plan.requested_by, &summary, "")
+            .filter(|_| self.state.approvals_needed(&plan) > 0);
+        let (id, to, compared) = (plan.id, plan.to.clone(), self.compared(&plan));
+        let mut events = vec![Event::Guard(GuardEvent::PromotionPlanned { plan: Box::new(plan) })];
+        let makers = self.makers();
+        if !makers.is_empty() {
+            // Now: when it is approved, that token may have gone.
+            events.push(Event::Guard(GuardEvent::PromotionMakersNoted { promotion: id, to, makers }));
+        }
+        events.extend(compared);
+        events.extend(notification);
+        Ok((events, Answer::Versions(vec![id])))
+    }
+
+    /// Nobody fills the room of all with plans of his own, nor asks for the same twice.
+    fn check_own_plans(&self, from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
+        let who = &self.token.principal;
+        let all_names = self.state.areas.entities.all_logins_of(who);
+        let open = || self.state.guard.promotions.plans().filter(|plan| plan.is_open(self.context.stamp));
+        let own: Vec<_> = open().filter(|plan| all_names.contains(&plan.requested_by)).collect();
+        if let Some(same) = own.iter().find(|plan| (&plan.from, &plan.to, plan.items.as_slice()) == (from, to, items)) {
+            let name = format!("{}, promotion {},", same.requested_by, same.id);
+            return Err(Rejection::Exists { what: "the same plan of".into(), name });
+        }
+        quota::PROMOTIONS.check(open().count(), who, || own.len())
+    }
+
+    pub(super) fn look_at_promotion(&self, id: u64) -> Decided {
+        let plan = self.promotion(id)?;
+        // A plan names what stands in both.
+        self.state.keys.check_open(&plan.from)?;
+        self.state.keys.check_open(&plan.to)?;
+        self.observe_promotions(plan.to.clone(), format!("promotion-{id}"))
+    }
+
+    pub(super) fn list_promotions(&self) -> Decided {
+        // Everybody may ask; the door shows each only what they may see.
+        let event = Event::Observed { operation: Operation::PromotionRead, environment: None, subject: String::new() };
+        Ok((vec![event], Answer::Done))
+    }
+
+    fn observe_promotions(&self, environment: EnvironmentName, subject: String) -> Decided {
+        let event = Event::Observed { operation: Operation::PromotionRead, environment: Some(environment), subject };
+        Ok((vec![event], Answer::Done))
+    }
+
+    pub(super) fn approve_promotion(&self, id: u64) -> Decided {
+        let plan = self.open_promotion(id)?;
+        self.permit_approval(plan)?;
+        let makers = self.state.guard.promotions.makers(id);
+        let is_protected = self.state.areas.changes.approvals_for(&plan.to, plan.writing().map(|item| &item.to)) > 0;
+        let same_person = self.why_not_another("a promotion", (&plan.requested_by, makers, plan.created), &plan.approved_by);
+        if let Some(why) = same_person.or_else(|| approvers::why_unconfirmed(self).filter(|_| is_protected)) {
+            return Err(self.promotion_denied(plan, "approve", &why));
+        }
+        let who = &self.token.principal;
+        if plan.approved_by.iter().any(|other| self.state.are_one(who, other, self.context.stamp)) {
+            return Err(Rejection::Exists {
+                what: "approval of promotion".into(),
+                name: format!("{id} by {}", self.state.label(who)),
+            });
+        }
+        let mut events = vec![Event::Guard(GuardEvent::PromotionApproved { promotion: id, to: plan.to.clone() })];
+        if self.state.approvals(plan, self.context.stamp).counting.len() + 1 == self.state.approvals_needed(plan) as usize {
+            events.extend(alerts::approval_outcome(self.state, ("promote", id, &plan.requested_by), "approved", Some(who), ""));
+        }
+        let what = format!("promotion {id} to {}", plan.to);
+        events.extend(self.one_hand((AlertKind::Promotion, &what), (&plan.requested_by, makers), &plan.approved_by));
+        Ok((events, Answer::Done))
+    }
+
+    pub(super) fn reject_promotion(&self, id: u64, reason: String) -> Decided {
+        let plan = self.open_promotion(id)?;
+        self.permit_approval(plan)?;
+        if reason.len() > limits::TEXT_BYTES_MAX {
+            return Err(Rejection::invalid(format!("a reason is at most {} bytes", limits::TEXT_BYTES_MAX)));
+        }
+        let by = Some(&self.token.principal);
+        let notification = alerts::approval_outcome(self.state, ("promote", id, &plan.requested_by), "rejected", by, &reason);
+        let event = GuardEvent::PromotionRejected { promotion: id, to: plan.to.clone(), reason };
+        Ok((std::iter::once(Event::Guard(event)).chain(notification).collect(), Answer::Done))
+    }
+
+    pub(super) fn cancel_promotion(&self, id: u64) -> Decided {
+        let plan = self.open_promotion(id)?;
+        if plan.requested_by != self.token.principal {
+            return Err(self.promotion_denied(plan, "cancel", "only the requester can cancel a promotion; others can reject it"));
+        }
+        Ok((vec![Event::Guard(GuardEvent::PromotionCancelled { promotion: id, to: plan.to.clone() })], Answer::Done))
+    }
+
+    /// All of it or nothing: every version is still the one that was planned with, or nothing is written.
+    pub(super) fn apply_promotion(&self, id: u64, sealed: Vec<Sealed>) -> Decided {
+        let plan = self.open_promotion(id)?.clone();
+        self.permit_promotion(&plan.from, &plan.to, &plan.items)?;
+        if !self.context.assumes_approval {
+            self.check_approved(&plan)?;
+        }
+        self.check_fresh(&plan.from, &plan.to, &plan.items)?;
+        if sealed.len() != plan.writing().count() {
+            return Err(Rejection::invalid("the number of values that the node encrypted does not match the promotion plan"));
+        }
+        if sealed.iter().map(Sealed::payload_bytes).sum::<usize>() > limits::TRANSACTION_BYTES_MAX {
+            return Err(Rejection::Limit(format!("a promotion can copy at most {} bytes", limits::TRANSACTION_BYTES_MAX)));
+        }
+        let (mut events, mut versions, mut sealed) = (Vec::new(), Vec::new(), sealed.into_iter());
+        for item in &plan.items {
+            versions.push(match item.is_written().then(|| sealed.next()).flatten() {
+                Some(sealed) => self.promote_one(&plan, item, sealed, &mut events)?,
+                None => 0,
+            });
+        }
+        let applied = GuardEvent::PromotionApplied { promotion: id, to: plan.to.clone(), versions: versions.clone() };
+        events.push(Event::Guard(applied));
+        let text = format!(
+            "{} applied promotion {id}: {} from {} to {}",
+            self.token.principal,
+            quantity::count(versions.iter().filter(|version| **version > 0).count(), "secret", "secrets"),
+            plan.from,
+            plan.to
+        );
+        let subject = format!("promotion {id} to {}", plan.to);
+        events.extend(alerts::alert(self.state, AlertKind::Promotion, Severity::Note, &subject, text));
+        Ok((events, Answer::Versions(versions)))
+    }
+
+    /// A promotion reads its source, and both sides stand in the journal.
+    fn promote_one(
+        &self,
+        plan: &Promotion,
+        item: &PromotionItem,
+        sealed: Sealed,
+        events: &mut Vec<Event>,
+    ) -> Result<u64, Rejection> {
+        let admitted = self.gate().admit(&plan.from, &item.from)?;
+        let source = admitted.secret;
+        events.push(admitted.record(item.from_version));
+        let existing = self.state.environment(&plan.to)?.secrets.get(&item.to);
+        // A new secret is described as its source is; one that stands there keeps what is said of it.
+        let about = if existing.is_some() { AboutChange::default() } else { AboutChange::all_of(&source.about) };
+        let (mut added, answer) = self.added(Adding {
+            environment: plan.to.clone(),
+            path: item.to.clone(),
+            existing,
+            sealed,
+            about,
+            cause: Cause::Promotion(Box::new(PromotedFrom {
+                promotion: plan.id,
+                environment: plan.from.clone(),
+                path: item.from.clone(),
+                version: item.from_version,
+            })),
+            at: events.len(),
+        })?;
+        events.append(&mut added);
+        let Answer::Written { version, .. } = answer else {
+            return Err(Rejection::invalid("a promotion can only write new versions"));
+        };
+        Ok(version)
+    }
+
+    /// Whoever carries a value elsewhere reads it there, where he may: as a copy, it takes the right to read its source.
+    fn permit_promotion(&self, from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
+        for item in items {
+            self.permit(Capability::Promote, from, item.from.clone())?;
+            self.permit(Capability::Read, from, item.from.clone())?;
+            self.permit(Capability::Promote, to, item.to.clone())?;
+            self.check_brought(to, &item.to)?;
+        }
+        Ok(())
+    }
+
+    fn permit_approval(&self, plan: &Promotion) -> Result<(), Rejection> {
+        plan.items.iter().try_for_each(|item| self.permit(Capability::Approve, &plan.to, item.to.clone()).map(drop))
+    }
+
+    /// A stale plan is refused with both versions: what was approved is not what would happen.
+    fn check_fresh(&self, from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
+        let (source, target) = (self.state.environment(from)?, self.state.environment(to)?);
+        for item in items {
+            let stale = |environment: &EnvironmentName, path, found, expected| {
+                let name = |version: u64| if version == 0 { "absent".to_owned() } else { format!("v{version}") };
+                let path = format!("{environment}:{path}");
+                Err(Rejection::Conflict { path, found: name(found), expected: name(expected) })
+            };
+            let secret = source.secret(&item.from)?;
+            if secret.newest != item.from_version {
+                return stale(from, &item.from, secret.newest, item.from_version);
+            }
+            check_valid(secret, secret.readable(Some(item.from_version))?, self.context.stamp)?;
+            let newest = target.secrets.get(&item.to).map_or(0, |secret| secret.newest);
+            if newest != item.to_version {
+                return stale(to, &item.to, newest, item.to_version);
+            }
+        }
+        Ok(())
+    }
+
+    /// A plan that the caller may see; one that they may not does not exist for them.
+    pub(in crate::decide) fn promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {
+        let found = self.state.guard.promotions.plan(id);
+        let seen = found.filter(|plan| self.state.concerns_promotion(&self.asking(), plan));
+        seen.ok_or_else(|| Rejection::not_found("promotion", id))
+    }
+
+    fn open_promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {
+        let plan = self.promotion(id)?;
+        if plan.is_open(self.context.stamp) {
+            return Ok(plan);
+        }
+        let (found, expected) = (plan.word(0, self.context.stamp).to_owned(), "open".to_owned());
+        Err(Rejection::Conflict { path: format!("promotion {id}"), found, expected })
+    }
+
+    fn promotion_denied(&self, plan: &Promotion, capability: &str, why: &str) -> Rejection {
+        Rejection::Denied {
+            principal: self.token.principal.to_string(),
+            capability: capability.into(),
+            subject: format!("promotion {}", plan.id),
+            environment: plan.to.to_string(),
+            why: why.into(),
+        }
+    }
+}
+
+impl crate::state::State {
+    /// Whether this caller may see a plan: who asked for it, and who may promote or approve all that it touches; by a token that counts
+    /// there, and while nothing that it names is sealed away.
+    #[must_use]
+    pub fn may_see_promotion(&self, asking: &crate::policy::Asking<'_>, plan: &Promotion) -> bool {
+        let open = |name| self.keys.check_open(name).is_ok();
+        open(&plan.from) && open(&plan.to) && self.concerns_promotion(asking, plan)
+    }
+
+    /// As `may_see_promotion`, sealed or not: whom a plan concerns is told that it is sealed, and may take it back.
+    fn concerns_promotion(&self, asking: &crate::policy::Asking<'_>, plan: &Promotion) -> bool {
+        let may = |capability| {
+            let mut targets = plan.items.iter().map(|item| &item.to);
+            targets.all(|path| self.authorize(asking, capability, Some(&plan.to), path.as_str()).is_ok())
+        };
+        let is_auditor = self.judge(asking, Capability::Audit, None, "").is_allowed();
+        let is_shown = (is_auditor || plan.requested_by == asking.token.principal) && !asking.is_bound_elsewhere(Some(&plan.to));
+        is_shown || may(Capability::Approve) || may(Capability::Promote)
+    }
+
+    /// Approvals that this plan needs.
+    #[must_use]
+    pub fn approvals_needed(&self, plan: &Promotion) -> u32 {
+        let of_folders = self.areas.changes.approvals_for(&plan.to, plan.writing().map(|item| &item.to));
+        self.guard.settings.of(&plan.to).approvals.max(of_folders)
+    }
+}
+
+fn check_shape(from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem], level: u32) -> Result<(), Rejection> {
+    if from == to {
+        return Err(Rejection::invalid(
+            "a promotion needs two different environments: within one environment, copy the secret instead",
+        ));
+    }
+    let may_be_large = level >= FOLDERS_LEVEL
+        && items.len() <= limits::LARGE_PROMOTION_ITEMS_MAX
+        && codec::encoded_bytes(&items) <= limits::LARGE_PROMOTION_BYTES_MAX;
+    if items.is_empty() || (items.len() > limits::PROMOTION_ITEMS_MAX && !may_be_large) {
+        return Err(Rejection::invalid(format!("a promotion must include 1 to {} secrets", limits::PROMOTION_ITEMS_MAX)));
+    }
+    let mut targets = BTreeSet::new();
+    if let Some(twice) = items.iter().find(|item| !targets.insert(&item.to)) {
+        return Err(Rejection::invalid(format!("{} is listed twice as a target", twice.to)));
+    }
+    let fields = |item: &PromotionItem| {
+        let difference = &item.difference;
+        let lists = [&difference.added, &difference.removed, &difference.changed];
+        lists.iter().all(|names| {
+            names.len() <= limits::DIFFERENCE_FIELDS_MAX && names.iter().all(|name| name.len() <= limits::TAG_BYTES_MAX)
+        })
+    };
+    if !items.iter().all(fields) {
+        return Err(Rejection::invalid("the promotion's diff lists too many fields, or field names that are too long"));
+    }
+    Ok(())
+}

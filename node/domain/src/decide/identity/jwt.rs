@@ -1,0 +1,123 @@
+//! Issuers of signed tokens (JWT): the door checks signature and claims, the state says what a token that fits gives.
+
+use super::done;
+use super::login::{Failed, NotYet, Passed};
+use crate::decide::{Context, Decided, Desk};
+use crate::event::Event;
+use crate::identity::{FailedBy, Grants, GroupsClaim, IdentityEvent, Issuer, IssuerKeys, JwtLogin, jwt_principal};
+use crate::ids::{IdentityName, PolicyName};
+use crate::limits;
+use crate::policy::Capability;
+use crate::redaction::holds_token;
+use crate::rejection::Rejection;
+use crate::state::{AuthMount, State};
+use crate::token::{Login, is_within};
+
+/// The issuer, as the door knew it.
+fn standing<'a>(state: &'a State, name: &IdentityName, version: u64) -> Result<&'a Issuer, NotYet> {
+    let issuer = state.identity.issuer(name);
+    let issuer = issuer.ok_or(NotYet::Failed(Failed { user: None, cause: FailedBy::Unknown }))?;
+    if issuer.version == version {
+        return Ok(issuer);
+    }
+    Err(NotYet::Moved(Rejection::Conflict {
+        path: format!("issuer {}", issuer.name),
+        found: format!("v{}", issuer.version),
+        expected: format!("v{version}"),
+    }))
+}
+
+/// What the door found wrong is wrong, if it looked at the issuer as it stands.
+pub(super) fn refuse(state: &State, name: &IdentityName, version: u64, cause: FailedBy) -> NotYet {
+    standing(state, name, version).err().unwrap_or(NotYet::Failed(Failed { user: None, cause }))
+}
+
+pub(super) fn judge(state: &State, context: &Context, login: &JwtLogin) -> Result<Passed, NotYet> {
+    let failed = |cause| NotYet::Failed(Failed { user: None, cause });
+    let issuer = standing(state, &login.issuer, login.version)?;
+    if login.expires <= context.clock {
+        return Err(failed(FailedBy::Secret));
+    }
+    if !is_within(&issuer.grants.networks, context.address) {
+        return Err(failed(FailedBy::Address));
+    }
+    let principal = jwt_principal(&issuer.name, &login.subject).map_err(|_| failed(FailedBy::Unknown))?;
+    let mut token = issuer.grants.token(login.token, principal, Login::Jwt, false, context);
+    // Nothing that was given for a signed token outlives it but by being given for a longer time on purpose.
+    if !state.token_limits(&token).role_has(AuthMount::RENEWABLE) {
+        (token.terms.expires_latest, token.terms.renewal_ms) = (token.expires, 0);
+    }
+    let cut = |text: &str| limits::cut(text.to_owned(), limits::CERTIFICATE_NAME_BYTES_MAX);
+    let event = IdentityEvent::JwtLoggedIn { issuer: issuer.name.clone(), subject: cut(&login.subject), id: cut(&login.id) };
+    Ok((event, token))
+}
+
+impl Desk<'_> {
+    pub(super) fn put_issuer(&self, issuer: Issuer) -> Decided {
+        self.permit_system(Capability::Identities, issuer.name.as_str())?;
+        self.check_giving_by_issuer(&issuer)?;
+        self.check_denials_of_people(&issuer.name, Some(&issuer))?;
+        let long = |text: &str| text.is_empty() || text.len() > limits::TEXT_BYTES_MAX;
+        if long(&issuer.url) || long(&issuer.audience) {
+            return Err(Rejection::invalid(format!(
+                "an issuer (identity provider) needs a URL and an audience of 1 to {} bytes each",
+                limits::TEXT_BYTES_MAX
+            )));
+        }
+        let (keys, most) = match &issuer.keys {
+            IssuerKeys::Inline(keys) => (keys, limits::KEY_SET_BYTES_MAX),
+            IssuerKeys::Url(url) => (url, limits::TEXT_BYTES_MAX),
+        };
+        if keys.is_empty() || keys.len() > most {
+            return Err(Rejection::invalid(format!("a key set (JWKS) or its URL must have 1 to {most} bytes")));
+        }
+        let claims = &issuer.bound_claims;
+        if claims.len() > limits::BOUND_CLAIMS_MAX || claims.iter().any(|(name, value)| long(name) || long(value)) {
+            return Err(Rejection::invalid(format!("an issuer can have at most {} bound claims", limits::BOUND_CLAIMS_MAX)));
+        }
+        self.check_source(&issuer)?;
+        if self.state.identity.issuer(&issuer.name).is_none() {
+            self.check_room("issuer", self.state.identity.counts()[6], None)?;
+        }
+        let version = self.seq(0).0;
+        done(IdentityEvent::IssuerPut { issuer: Box::new(Issuer { version, updated: self.context.stamp, ..issuer }) })
+    }
+
+    pub(super) fn put_issuer_with_groups(&self, issuer: Issuer, claim: String) -> Decided {
+        let claim = GroupsClaim { issuer: issuer.name.clone(), claim };
+        let (mut events, answer) = self.put_issuer(issuer)?;
+        self.state.check_groups_level("a groups claim")?;
+        if !(1..=limits::TEXT_BYTES_MAX).contains(&claim.claim.len()) || holds_token(&claim.claim) {
+            let most = limits::TEXT_BYTES_MAX;
+            return Err(Rejection::invalid(format!("a groups claim must have 1 to {most} bytes and must not contain a token")));
+        }
+        events.push(Event::Identity(IdentityEvent::GroupsClaimSet { claim }));
+        Ok((events, answer))
+    }
+
+    pub(super) fn delete_issuer(&self, name: IdentityName) -> Decided {
+        self.permit_system(Capability::Identities, name.as_str())?;
+        self.state.identity.issuer(&name).ok_or_else(|| Rejection::not_found("issuer", &name))?;
+        self.check_denials_of_people(&name, None)?;
+        done(IdentityEvent::IssuerDeleted { name })
+    }
+
+    /// Refuses a change by which people of a directory (LDAP) lose a denial, unless the caller could change that policy. `after` is the role as it is
+    /// to be.
+    ///
+    /// They have the policies of several roles together. So a role can deny something and give nothing, and whoever is bound by it would log in
+    /// without it.
+    fn check_denials_of_people(&self, name: &IdentityName, after: Option<&Issuer>) -> Result<(), Rejection> {
+        let Some(before) = self.state.identity.issuer(name).filter(|before| before.is_directory()) else { return Ok(()) };
+        // A role about others takes its policies from those whom it was about.
+        let after = after.filter(|after| (&after.keys, &after.bound_claims) == (&before.keys, &before.bound_claims));
+        let is_kept = |policy: &PolicyName| {
+            let is_given_by = |grants: &Grants| {
+                grants.policies.contains(policy) || grants.roles.iter().any(|role| self.state.gives(role, policy))
+            };
+            after.is_some_and(|after| is_given_by(&after.grants))
+        };
+        let given = self.state.policies_of(&before.grants.policies, &before.grants.roles).map(|policy| policy.name().clone());
+        self.check_taking(&given.filter(|policy| !is_kept(policy)).collect())
+    }
+}

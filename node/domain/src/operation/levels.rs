@@ -1,0 +1,151 @@
+//! What operations have in common.
+
+use super::{Flag, Operation};
+
+/// From this feature level on, tokens have cubbyholes, and secret ids networks and metadata of their own.
+pub const CUBBYHOLE_LEVEL: u32 = 3;
+/// From this feature level on there are connections, schedules and rotations.
+pub const ROTATION_LEVEL: u32 = 3;
+/// From this feature level on there are credentials for a while, and their leases.
+pub const LEASES_LEVEL: u32 = 4;
+/// From this feature level on there are keys that encrypt and sign for others.
+pub const TRANSIT_LEVEL: u32 = 4;
+/// From this feature level on, old records lie in the backup store.
+pub const ARCHIVE_LEVEL: u32 = 4;
+/// From this feature level on, keys are signed for SSH.
+pub const SSH_LEVEL: u32 = 5;
+
+/// From this feature level on there are certificate authorities.
+pub const PKI_LEVEL: u32 = 5;
+/// From this feature level on there are entities and groups, whose policies count for tokens.
+pub const ENTITIES_LEVEL: u32 = 5;
+/// From this feature level on, others have to approve emergencies where an environment says so.
+pub const EMERGENCIES_LEVEL: u32 = 5;
+/// From this feature level on, a rotation that somebody has cancelled waits until its schedule comes round again. And what is wanted while a rotation
+/// is given up is another one, which follows it.
+pub const KEEPING_LEVEL: u32 = 6;
+/// From this feature level on, a generated value can be rotated without a schedule.
+pub const GENERATORS_LEVEL: u32 = 7;
+/// The feature level of Slack and PagerDuty sinks, and of routing alerts by kind.
+pub const SINK_ROUTING_LEVEL: u32 = 7;
+/// From this feature level on, people log in by a directory (LDAP), and few may read the passwords by which nodes look for them there.
+pub const DIRECTORIES_LEVEL: u32 = 6;
+/// From this feature level on, the journal does not record role ids.
+pub const ROLE_IDS_LEVEL: u32 = 7;
+/// The feature level of operations 412 to 619: break-glass, pipelines, other stores, proofs, protection and posture.
+const BREAK_GLASS_LEVEL: u32 = 7;
+/// From this feature level on, Vault policies are evaluated on the request's own path, and external groups have policies.
+pub const ACL_LEVEL: u32 = 8;
+/// From this feature level on, owners, credential resets and forwarded secrets are recorded.
+pub const CONTROLS_LEVEL: u32 = 9;
+/// From this feature level on, timeline roles, witnesses and invitations are recorded.
+pub const RECOVERY_LEVEL: u32 = 10;
+/// From this feature level on, standby members and their promotion are recorded.
+pub const STANDBY_LEVEL: u32 = 11;
+/// From this feature level on, a login through an identity provider records what that stated, and is tied to its entity in one decision.
+pub const PEOPLE_LEVEL: u32 = 12;
+/// From this feature level on, a rotation target can issue the new value.
+pub const ISSUING_LEVEL: u32 = PEOPLE_LEVEL;
+/// From this feature level on, environments can be deleted, and a new TTL never applies to existing versions.
+pub const LIFECYCLE_LEVEL: u32 = 13;
+/// From this feature level on, the state keeps exposures, and backup locations have an owner.
+pub const MAINTENANCE_LEVEL: u32 = 14;
+/// From this feature level on, the state remembers changes that were refused or had nothing to do.
+pub const FINAL_ANSWERS_LEVEL: u32 = 15;
+/// From this feature level on, the state says which period its dropped alerts concern, and stored credentials can be exposed.
+pub const EVIDENCE_LEVEL: u32 = FINAL_ANSWERS_LEVEL;
+/// From this feature level on, versions have the fingerprints and the age of their credentials, and revocations are recorded.
+pub const CREDENTIALS_LEVEL: u32 = 16;
+/// From this feature level on, edits of policies and identity providers can be approved, and proposed values can be revealed.
+pub const APPROVALS_LEVEL: u32 = 17;
+/// From this feature level on, the server plans moves and copies of folders.
+pub const FOLDERS_LEVEL: u32 = 18;
+/// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
+/// `node/core/src/feature_level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
+/// gets the new level as it is.
+pub const NEWEST_LEVEL: u32 = 18;
+
+impl Operation {
+    /// Whether it is a look at the journal.
+    #[must_use]
+    pub fn is_of_journal(self) -> bool {
+        self.has(Flag::OfJournal)
+    }
+
+    /// Whether it changes a setting of the Vault API, and is recorded beside the write of the secret that stores it.
+    #[must_use]
+    pub fn is_vault_setting(self) -> bool {
+        (Operation::MountPut as u16..=Operation::NamespaceDelete as u16).contains(&(self as u16))
+    }
+
+    /// Whether a node is asked to make, list or delete snapshots.
+    #[must_use]
+    pub fn is_of_snapshots(self) -> bool {
+        self.has(Flag::OfSnapshots)
+    }
+
+    /// Whether it looks at the cluster or changes its members.
+    #[must_use]
+    pub fn is_of_cluster(self) -> bool {
+        self.has(Flag::OfCluster)
+    }
+}
+
+impl Operation {
+    /// The feature level that a cluster needs to have for it: builds below it cannot read its number.
+    #[must_use]
+    pub fn level(self) -> u32 {
+        match self as u16 {
+            142..=145 => CUBBYHOLE_LEVEL,
+            240 => ARCHIVE_LEVEL,
+            300..317 => ROTATION_LEVEL,
+            317..320 => EMERGENCIES_LEVEL,
+            320..340 => LEASES_LEVEL,
+            340..360 => TRANSIT_LEVEL,
+            400..412 => SSH_LEVEL,
+            380..400 => PKI_LEVEL,
+            360..380 => ENTITIES_LEVEL,
+            412..620 => BREAK_GLASS_LEVEL,
+            620..670 => ACL_LEVEL,
+            670..750 => CONTROLS_LEVEL,
+            750..860 => RECOVERY_LEVEL,
+            860..880 => STANDBY_LEVEL,
+            880..900 => PEOPLE_LEVEL,
+            900..910 => LIFECYCLE_LEVEL,
+            910..984 => MAINTENANCE_LEVEL,
+            984..996 => APPROVALS_LEVEL,
+            996.. => NEWEST_LEVEL,
+            _ => 0,
+        }
+    }
+
+    /// What a record calls it that a cluster of this level has to read: something older that comes close.
+    #[must_use]
+    pub fn as_known_at(self, level: u32) -> Operation {
+        match self as u16 {
+            _ if level >= self.level() => self,
+            142..=145 => Operation::TokenLookupSelf,
+            800 => Operation::LoginJwt,
+            _ if self.is_vault_setting() && self.word().ends_with("delete") => Operation::SecretDelete,
+            _ if self.is_vault_setting() => Operation::SecretPut,
+            _ => Operation::EnvironmentSet,
+        }
+    }
+
+    /// Whether it is asked about all that is below its subject, a prefix: the right to anything there is enough.
+    #[must_use]
+    pub fn is_asked_below(self) -> bool {
+        self.has(Flag::Below)
+    }
+
+    /// Whether whoever did it is shown what it changed as it stands now.
+    pub(crate) fn answers_with_what_stands(self) -> bool {
+        self.has(Flag::Shown)
+    }
+
+    /// Whether it looks at keys, or begins what nodes then do among themselves.
+    #[must_use]
+    pub fn is_of_keys(self) -> bool {
+        self.has(Flag::OfKeys)
+    }
+}

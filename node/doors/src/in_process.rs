@@ -1,0 +1,311 @@
+//! The node's own gRPC services, called from inside the process for a request that came in by another protocol.
+//!
+//! A handler takes an [`Asker`], and calls the generated clients with it:
+//!
+//! ```ignore
+//! async fn read(asker: Asker, Path(path): Path<String>) -> Result<Response, Status> {
+//!     let answer = client!(asker, secrets_client::SecretsClient).get(v1::GetRequest { path, .. }).await?;
+//! }
+//! ```
+//!
+//! The services see the caller's address, certificates and token as if the call had come to them. `node_core::status` turns their refusals into
+//! answers for HTTP.
+//!
+//! Most requests read one secret. [`Asker::read`] hands these to their handler, which saves encoding and decoding both messages.
+
+use axum::extract::{FromRef, FromRequestParts};
+use futures::future::BoxFuture;
+use node_domain::Rejection;
+use node_domain::command::Attempt;
+use node_domain::ids::TokenHash;
+use node_domain::policy::acl::AclRequest;
+use node_services::api::secrets::SecretsService;
+use node_services::connections::{Visitor, admission};
+use node_services::request::{Call, Edit, OneAddress, Oversized, ServiceContext, Shown};
+use node_services::traces::TRACEPARENT;
+use parking_lot::Mutex;
+use proto::v1;
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::Service;
+use tonic::codegen::http::header::{AUTHORIZATION, USER_AGENT};
+use tonic::codegen::http::request::Parts;
+use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri};
+use tonic::service::Routes;
+use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
+
+const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+const TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
+
+/// A generated client that calls this node's own service for an [`Asker`].
+macro_rules! client {
+    ($asker:expr, $module:ident::$client:ident) => {
+        // The service bounds what it answers.
+        proto::v1::$module::$client::new($asker.clone()).max_decoding_message_size(usize::MAX)
+    };
+}
+pub(crate) use client;
+
+/// The services, for callers in this process.
+#[derive(Clone)]
+pub struct Inside {
+    routes: Routes,
+    /// `None` on a node that is not unsealed.
+    door: Option<Arc<ServiceContext>>,
+}
+
+impl Inside {
+    pub fn new(routes: Routes, door: Option<Arc<ServiceContext>>) -> Inside {
+        Inside { routes: routes.prepare(), door }
+    }
+
+    /// Calls on behalf of whoever sent this request.
+    pub(crate) fn asked_by(&self, request: &Parts) -> Asker {
+        let header = |name: &HeaderName| request.headers.get(name).cloned();
+        Asker {
+            inside: self.clone(),
+            connection: request.extensions.get().cloned(),
+            forwarded: request.extensions.get().cloned(),
+            shown: request.extensions.get().copied(),
+            visitor: request.extensions.get().cloned(),
+            token: header(&AUTHORIZATION),
+            request_id: header(&REQUEST_ID),
+            trace: header(&TRACEPARENT),
+            user_agent: header(&USER_AGENT),
+            oversized: None,
+            edit: None,
+            attempt: request.extensions.get().copied().unwrap_or_default(),
+            timeout: None,
+            has_one_address: true,
+            vault: None,
+            last_refused: Arc::default(),
+        }
+    }
+}
+
+/// Whose calls they are. Clones are the same caller, with the same request id: that in `x-request-id`, as gRPC has it. Proxies may send one
+/// id with several requests, so a door for programs that stand behind them gives ids of its own.
+#[derive(Clone)]
+pub(crate) struct Asker {
+    inside: Inside,
+    connection: Option<TlsConnectInfo<TcpConnectInfo>>,
+    /// Replaces `connection` if another member has forwarded the request.
+    forwarded: Option<TcpConnectInfo>,
+    /// Its token, looked up already.
+    shown: Option<Shown>,
+    visitor: Option<Arc<Visitor>>,
+    token: Option<HeaderValue>,
+    request_id: Option<HeaderValue>,
+    trace: Option<HeaderValue>,
+    user_agent: Option<HeaderValue>,
+    oversized: Option<Oversized>,
+    edit: Option<Arc<Edit>>,
+    attempt: Attempt,
+    timeout: Option<HeaderValue>,
+    has_one_address: bool,
+    /// The request to the Vault API that its calls are part of, if the token has Vault policies.
+    pub(crate) vault: Option<Arc<AclRequest>>,
+    /// The newest call of this caller or of a clone that a service has refused.
+    last_refused: Arc<Mutex<Option<Uri>>>,
+}
+
+impl Asker {
+    /// The same caller with another token.
+    ///
+    /// # Errors
+    /// When it cannot be a token.
+    pub(crate) fn with_token(&self, token: &str) -> Result<Asker, Status> {
+        let header = HeaderValue::try_from(format!("Bearer {token}"));
+        let mut header = header.map_err(|_| Status::unauthenticated("the token contains invalid characters"))?;
+        header.set_sensitive(true);
+        Ok(Asker { token: Some(header), shown: None, vault: None, ..self.clone() })
+    }
+
+    /// The id of a request that this caller gave a name. A UUID is the id; any other text leads to one of the caller's own, so that nobody
+    /// takes the names of others.
+    pub(crate) fn id_of(&self, key: &[u8]) -> uuid::Uuid {
+        let text = std::str::from_utf8(key).ok().map(|text| text.trim_matches('"'));
+        text.and_then(|text| uuid::Uuid::try_parse(text).ok()).unwrap_or_else(|| {
+            let credential = self.shown.and_then(|shown| shown.credential).unwrap_or_default();
+            let digest = blake3::derive_key("holdfast 2026 idempotency key", &[&credential[..], key].concat());
+            uuid::Builder::from_custom_bytes(std::array::from_fn(|at| digest[at])).into_uuid()
+        })
+    }
+
+    /// The token that the caller shows, and where it comes from.
+    pub(crate) fn introduction(&self) -> (Option<TokenHash>, Option<IpAddr>) {
+        let connection = self.connection.as_ref().map(TlsConnectInfo::get_ref).or(self.forwarded.as_ref());
+        let address = connection.and_then(TcpConnectInfo::remote_addr);
+        (self.shown.and_then(|shown| shown.credential), address.map(|address| address.ip().to_canonical()))
+    }
+
+    /// The newest version of a secret that is not deleted, as far as this node knows. No permission is checked: never show it to the caller.
+    pub(crate) fn live_version(&self, environment: &str, path: &str) -> Option<u64> {
+        let view = self.inside.door.as_ref()?.view();
+        let environment = view.state.environment(&node_domain::ids::EnvironmentName::parse(environment).ok()?).ok()?;
+        environment.secrets.get(path).filter(|secret| secret.live().is_some()).map(|secret| secret.newest)
+    }
+
+    /// As `live_version`, for a policy.
+    pub(crate) fn policy_version(&self, name: &str) -> Option<u64> {
+        let view = self.inside.door.as_ref()?.view();
+        Some(view.state.policy(&node_domain::ids::PolicyName::parse(name).ok()?)?.for_display().version)
+    }
+
+    /// As `live_version`, for a role.
+    pub(crate) fn role_version(&self, name: &str) -> Option<u64> {
+        let view = self.inside.door.as_ref()?.view();
+        Some(view.state.role(&node_domain::ids::RoleName::parse(name).ok()?)?.version)
+    }
+
+    /// The same caller with another request id.
+    pub(crate) fn with_request_id(self, id: uuid::Uuid) -> Asker {
+        Asker { request_id: Some(id_as_header(id)), ..self }
+    }
+
+    /// The same caller, whose messages depend on this node's state. `request` is what the client sent, which all its attempts share.
+    pub(crate) fn identified_by(mut self, request: &[&[u8]]) -> Asker {
+        // It may contain a password. The token's text is stored nowhere, so a hash that includes it reveals nothing.
+        if let (Some(services), Some(id), Some(token)) = (&self.inside.door, &self.request_id, &self.token) {
+            let whole = zeroize::Zeroizing::new([&[id.as_bytes(), token.as_bytes()][..], request].concat().join(&0));
+            self.attempt.request_hash = Some(services.sealing.fingerprint(&whole));
+        }
+        self
+    }
+
+    /// The same caller. If `will_retry`, another call follows a conflict, so that must not be final.
+    pub(crate) fn retrying_conflicts(self, will_retry: bool) -> Asker {
+        Asker { attempt: Attempt { retries_conflict: will_retry, ..self.attempt }, ..self }
+    }
+
+    /// The same caller, whose call the service refuses and records because its body was too large to parse.
+    pub(crate) fn oversized(self, rejection: Rejection) -> Asker {
+        Asker { oversized: Some(Oversized(Box::new(rejection))), ..self }
+    }
+
+    /// The same caller, who wants the effect of the call's command.
+    pub(crate) fn editing(self, edit: Arc<Edit>) -> Asker {
+        Asker { edit: Some(edit), ..self }
+    }
+
+    /// The same caller, with the time limits of the gRPC request that it passes on.
+    pub(crate) fn relaying(self, request: &Parts) -> Asker {
+        let has_one_address = request.extensions.get::<OneAddress>().is_some();
+        Asker { timeout: request.headers.get(TIMEOUT).cloned(), has_one_address, ..self }
+    }
+
+    /// The name of the method that was refused last, such as `ListRoles`. Its service has recorded that.
+    pub(crate) fn last_refused(&self) -> Option<String> {
+        self.last_refused.lock().as_ref().and_then(|uri| uri.path().rsplit('/').next().map(str::to_owned))
+    }
+
+    /// After a login that no gRPC service has handled: the connection no longer counts against the limits for unauthenticated clients.
+    pub(crate) fn mark_logged_in(&self) {
+        if let Some(visitor) = &self.visitor {
+            visitor.is_known_now();
+        }
+    }
+
+    /// A call of this caller for the request context itself, without a service.
+    pub(crate) fn direct<T>(&self, message: T) -> Call<T> {
+        let mut headers = HeaderMap::new();
+        self.add_headers(&mut headers);
+        Call::handed_on(headers, self.shown, self.introduction().1, message).during(self.vault.clone())
+    }
+
+    /// Reads a secret, with the outcome that `Secrets.Get` has over gRPC.
+    pub(crate) async fn read(self, message: v1::GetRequest) -> Result<v1::GetResponse, Status> {
+        let (mut headers, (_, address)) = (HeaderMap::new(), self.introduction());
+        self.add_headers(&mut headers);
+        let door = self.inside.door.ok_or_else(|| Status::unimplemented("this node serves no secrets"))?;
+        if door.gate.is_closed() {
+            return Err(door.gate.elsewhere().into());
+        }
+        Ok(SecretsService(door).get(Call::handed_on(headers, self.shown, address, message).during(self.vault)).await?)
+    }
+
+    fn add_headers(&self, headers: &mut HeaderMap) {
+        let own = [
+            (AUTHORIZATION, &self.token),
+            (REQUEST_ID, &self.request_id),
+            (TIMEOUT, &self.timeout),
+            (TRACEPARENT, &self.trace),
+            (USER_AGENT, &self.user_agent),
+        ];
+        for (name, value) in own.into_iter().filter_map(|(name, value)| Some((name, value.clone()?))) {
+            headers.insert(name, value);
+        }
+    }
+}
+
+pub(crate) fn id_as_header(id: uuid::Uuid) -> HeaderValue {
+    HeaderValue::from_str(id.hyphenated().encode_lower(&mut uuid::Uuid::encode_buffer())).expect("a UUID is digits and hyphens")
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Asker
+where
+    Inside: FromRef<S>,
+{
+    type Rejection = Infallible;
+
+    async fn from_request_parts(request: &mut Parts, state: &S) -> Result<Asker, Infallible> {
+        Ok(Inside::from_ref(state).asked_by(request))
+    }
+}
+
+impl Service<Request<Body>> for Asker {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        // Routes always are.
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        self.add_headers(request.headers_mut());
+        let extensions = request.extensions_mut();
+        if self.has_one_address {
+            extensions.insert(OneAddress);
+        }
+        if self.attempt != Attempt::default() {
+            extensions.insert(self.attempt);
+        }
+        if let Some(edit) = self.edit.clone() {
+            extensions.insert(edit);
+        }
+        if let Some(connection) = self.connection.clone() {
+            extensions.insert(connection);
+        }
+        if let Some(forwarded) = self.forwarded.clone() {
+            extensions.insert(forwarded);
+        }
+        if let Some(shown) = self.shown {
+            extensions.insert(shown);
+        }
+        if let Some(oversized) = self.oversized.clone() {
+            extensions.insert(oversized);
+        }
+        if let Some(vault) = self.vault.clone() {
+            extensions.insert(vault);
+        }
+        let introduced = self.visitor.clone().filter(|_| admission::introduces(request.uri().path()));
+        let (uri, last_refused) = (request.uri().clone(), self.last_refused.clone());
+        let answering = crate::limits::grpc::serve(self.inside.routes.clone(), request);
+        Box::pin(async move {
+            let answer = answering.await;
+            if !admission::is_success(&answer) {
+                *last_refused.lock() = Some(uri);
+            }
+            if let Some(visitor) = introduced.filter(|_| admission::is_success(&answer)) {
+                visitor.is_known_now();
+            }
+            Ok(answer)
+        })
+    }
+}

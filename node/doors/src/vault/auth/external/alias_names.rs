@@ -1,0 +1,167 @@
+//! By which name a mount knows those who are known elsewhere: by a claim of their token, or by the name in their certificate.
+
+use super::{ROLES, names};
+use crate::vault::Vault;
+use crate::vault::auth::tokens::role_of;
+use crate::vault::auth::{AWS, Mount};
+use crate::vault::settings_store::Entry;
+use node_domain::State;
+use node_domain::identity::{Issuer, certificate_principal, jwt_principal};
+use node_domain::ids::{Accessor, IdentityName, PrincipalName};
+pub(super) use node_services::authn::user_claim::is_of_journal;
+use node_services::authn::user_claim::{SUBJECT, alias_name, is_name};
+use proto::v1;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+
+/// What is remembered of a role for this: a claim, or how a service account is named.
+pub(super) const NAMED_BY: &str = "named_by";
+
+/// The mount of somebody who has just logged in, and his name there. `kept` finds the entry of a role by `mount/role`. `claims` are
+/// what his issuer says of him; there are none after a login by certificate.
+///
+/// Both follow from the role that let him in, not from the path of the request: all names of a mount come from the same issuer.
+/// An issuer or certificate role may belong to no mount. Then he has his name in the journal, which includes the role.
+pub(super) fn known_as<'a>(
+    kept: impl Fn(&str) -> Option<Entry>,
+    logins: &'a BTreeMap<String, Entry>,
+    token: &'a v1::Token,
+    claims: &Map<String, Value>,
+) -> (Mount<'a>, String) {
+    let (mount, role) = role_of(logins, token);
+    let at = |path: &str| kept(&format!("{path}/{role}"));
+    // Roles of `jwt/` and `kubernetes/` have no path before their names. Their entry tells which of both it is.
+    let is_of_kubernetes = mount.path == "jwt" && at("jwt").is_none() && at("kubernetes").is_some();
+    let mount = if is_of_kubernetes { Mount { kind: "kubernetes", path: "kubernetes" } } else { mount };
+    let own = at(mount.path).and_then(|about| name_of(mount.kind, &about, token, claims)).filter(|name| !is_of_journal(name));
+    (mount, own.unwrap_or_else(|| token.principal.clone()))
+}
+
+/// The issuer that has let somebody in. A login ends with every change of its issuer, so as long as it is there, the issuer has the keys by which the
+/// token was verified.
+pub(super) fn issuer_of<'a>(state: &'a State, token: &v1::Token) -> Option<&'a Issuer> {
+    let login = state.token_by_accessor(&Accessor::parse(&token.accessor).ok()?)?;
+    let issuer = login.principal.as_str().strip_prefix("jwt/")?.split('/').next()?;
+    state.identity().issuer(&IdentityName::parse(issuer).ok()?)
+}
+
+/// A warning where a role names people by a claim that does not.
+pub(super) fn warning(claim: &str) -> Option<String> {
+    let is_other = !claim.is_empty() && !is_name(claim);
+    is_other
+        .then(|| format!("{claim:?} can differ between tokens with the same subject, so aliases with such names match no user"))
+}
+
+/// Whether somebody has an alias at the mount. Only then does it matter by which claim its roles name people.
+pub(super) fn has_aliases(vault: &Vault, mount: &Mount<'_>) -> bool {
+    let (view, accessor) = (vault.door.view(), mount.accessor());
+    view.state.areas().entities.entries().any(|entry| entry.alias().is_some_and(|alias| alias.mount == accessor))
+}
+
+/// A warning for whoever writes an alias at a mount with a role that names people by a claim which does not.
+pub(in crate::vault::auth) fn warning_for_alias(vault: &Vault, mount: &Mount<'_>) -> Option<String> {
+    // Service accounts are named by no claim that a client chooses.
+    if mount.kind == "kubernetes" {
+        return None;
+    }
+    let named_by = |role: String| vault.shelved(ROLES, &format!("{}/{role}", mount.path))?.remove(NAMED_BY);
+    names(vault, mount).into_iter().filter_map(named_by).find_map(|claim| warning(&claim))
+}
+
+/// The name of whoever has logged in by a role; `None` where his token lacks the claim for it, or the claim says something else
+/// than who he is. His subject does not take its place: that may be the name of somebody else.
+fn name_of(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<String, Value>) -> Option<String> {
+    if kind == "cert" {
+        return token.principal.splitn(3, '/').nth(2).map(str::to_owned);
+    }
+    let named = match (kind, role.get(NAMED_BY).map_or("", String::as_str)) {
+        (AWS, _) => claims.get("canonical_arn"),
+        ("kubernetes", "serviceaccount_name") => {
+            let subject = claims.get(SUBJECT)?.as_str()?;
+            return Some(subject.trim_start_matches("system:serviceaccount:").replacen(':', "/", 1));
+        }
+        ("kubernetes", _) => node_services::authn::jwt::claim(claims, "/kubernetes.io/serviceaccount/uid"),
+        (_, claim) => return alias_name(claim, claims),
+    };
+    named?.as_str().map(str::to_owned)
+}
+
+/// Who logs in under this name by the roles that there are. Where another claim names him, that shows when he does.
+pub(in crate::vault::auth) fn principals_of(vault: &Vault, mount: &Mount<'_>, name: &str) -> Vec<PrincipalName> {
+    if is_of_journal(name) {
+        return PrincipalName::parse(name).into_iter().collect();
+    }
+    let view = vault.door.view();
+    // A role that is not in force gets the keys of its mount later.
+    let is_own = |role: &str| {
+        let name = IdentityName::parse(&mount.identity(role)).ok();
+        let issuer = name.and_then(|name| view.state.identity().issuer(&name));
+        issuer.is_none_or(|issuer| view.state.is_issuer_of(&mount.accessor(), issuer))
+    };
+    let is_named_so = |role: &String| {
+        let about = vault.shelved(ROLES, &format!("{}/{role}", mount.path)).unwrap_or_default();
+        let is_by_subject = || about.get(NAMED_BY).is_some_and(|claim| claim == SUBJECT);
+        mount.kind == "cert" || ((mount.kind == AWS || is_by_subject()) && is_own(role))
+    };
+    let principal = |role: String| {
+        let role = IdentityName::parse(&mount.identity(&role)).ok()?;
+        if mount.kind == "cert" { certificate_principal(&role, name).ok() } else { jwt_principal(&role, name).ok() }
+    };
+    names(vault, mount).into_iter().filter(is_named_so).filter_map(principal).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::vault::settings_store::entry;
+    use serde_json::json;
+
+    #[test]
+    fn whoever_logs_in_is_known_at_the_mount_of_his_role_and_by_no_subject_of_another_issuer() {
+        let mounts = [("ci/prod", "jwt"), ("jwt", "jwt"), ("kubernetes", "kubernetes"), ("oidc", "oidc")];
+        let logins = BTreeMap::from(mounts.map(|(path, kind)| (path.to_owned(), entry([("type", kind.to_owned())]))));
+        let roles = ["ci/prod/app", "jwt/deploy", "kubernetes/web", "oidc/people"];
+        let claim = |role: &str| if role.starts_with("kubernetes") { "serviceaccount_name" } else { SUBJECT };
+        let kept = |role: &str| roles.contains(&role).then(|| entry([(NAMED_BY, claim(role).to_owned())]));
+        let claims = |subject: &str| Map::from_iter([(SUBJECT.to_owned(), Value::from(subject))]);
+        for (principal, subject, path, name) in [
+            ("jwt/deploy/ana", "ana", "jwt", "ana"),
+            ("jwt/web/ana", "ana", "kubernetes", "ana"),
+            ("jwt/ci.prod.app/ana", "ana", "ci/prod", "ana"),
+            ("jwt/oidc.people/ana", "ana", "oidc", "ana"),
+            ("jwt/idp/ana", "ana", "jwt", "jwt/idp/ana"),
+            ("jwt/deploy/JWT/idp/ana", "JWT/idp/ana", "jwt", "jwt/deploy/JWT/idp/ana"),
+        ] {
+            let token = v1::Token { login: "jwt".into(), principal: principal.into(), ..v1::Token::default() };
+            let (mount, known) = known_as(kept, &logins, &token, &claims(subject));
+            assert_eq!((mount.path, known.as_str()), (path, name), "{principal}");
+        }
+    }
+
+    #[test]
+    fn a_token_names_its_holder_by_the_claim_of_the_role_if_all_with_his_subject_have_it() {
+        let claims = json!({
+            "sub": "system:serviceaccount:shop:web",
+            "email": "ana@example.org",
+            "actor": "ana",
+            "kubernetes.io": { "serviceaccount": { "uid": "7f" } },
+        });
+        let claims = claims.as_object().unwrap();
+        let token = v1::Token { principal: "cert/ci/spiffe://shop/web".into(), ..v1::Token::default() };
+        for (kind, named_by, name) in [
+            ("jwt", "email", Some("ana@example.org")),
+            ("jwt", "", Some("system:serviceaccount:shop:web")),
+            ("jwt", "name", None),
+            ("jwt", "actor", None),
+            ("jwt", "/actor", None),
+            ("jwt", "/kubernetes.io/serviceaccount/uid", Some("7f")),
+            ("kubernetes", "", Some("7f")),
+            ("kubernetes", "serviceaccount_name", Some("shop/web")),
+            ("cert", "", Some("spiffe://shop/web")),
+        ] {
+            let found = name_of(kind, &entry([(NAMED_BY, named_by.to_owned())]), &token, claims);
+            assert_eq!(found.as_deref(), name, "{kind} {named_by}");
+        }
+        assert!(warning("actor").is_some() && warning("email").is_none() && warning("").is_none());
+    }
+}

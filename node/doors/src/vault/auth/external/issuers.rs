@@ -1,0 +1,354 @@
+//! Roles of signed tokens: what clients say of a mount (whose tokens) and of a role (which of them) together is an issuer of Holdfast.
+
+use super::aws;
+use super::pem_keys::key_set;
+use crate::vault::auth::AWS;
+use crate::vault::call::Call;
+use crate::vault::reply::Refusal;
+use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, say_nothing};
+use node_services::authn::claims::{any_of, as_patterns, bound};
+use node_services::authn::oidc::FOUND as FOUND_PLACES;
+use proto::v1;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// Whose tokens service accounts have where nothing else is said.
+const KUBERNETES: &str = "https://kubernetes.default.svc.cluster.local";
+/// Where the key set of an issuer was found. It is kept with what was said of the mount, and shown: whoever has its key logs in as anybody.
+pub(super) const FOUND: &str = "found_jwks_url";
+/// Who signs with these keys, where nobody said whose tokens the mount takes. It is kept and shown in the same way.
+pub(super) const FOUND_ISSUER: &str = "found_issuer";
+/// Why a role is refused for its audiences.
+const NEEDS_AUDIENCE: &str =
+    "bound_audiences has to name an audience: Holdfast rejects tokens that may be meant for another service";
+
+/// Whether a mount has the public keys themselves, and no address of them. Then whoever has one of the private keys is its issuer.
+pub(super) fn is_here(keys: &v1::issuer::Keys) -> bool {
+    matches!(keys, v1::issuer::Keys::Jwks(_))
+}
+
+/// Where the keys of a mount's issuer are.
+pub(super) fn keys(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refusal> {
+    let given = |name: &str| mount.nonempty_text(name);
+    for name in ["jwt_validation_pubkeys", "pem_keys"] {
+        let pems: Vec<String> = match mount.body.get(name) {
+            Some(Value::String(text)) if text.is_empty() => Vec::new(),
+            // Keys have no commas.
+            _ => mount.texts(name)?.unwrap_or_default(),
+        };
+        if !pems.is_empty() {
+            return key_set(&pems).map(|set| Some(v1::issuer::Keys::Jwks(set))).map_err(Refusal::bad);
+        }
+    }
+    let at_host = given("kubernetes_host")?.map(|host| format!("{}/openid/v1/jwks", host.trim_end_matches('/')));
+    let (named, found) = (given("jwks_url")?, given(FOUND)?);
+    let address = if found.as_deref() == Some(OWN_KEYS) { found } else { named.or(found).or(at_host) };
+    Ok(address.map(v1::issuer::Keys::JwksUrl))
+}
+
+/// Whether a role is for logins in a browser.
+pub(super) fn is_of_browser(kind: &str, role: &Call) -> Result<bool, Refusal> {
+    if kind == "kubernetes" {
+        return Ok(false);
+    }
+    match role.text("role_type")?.as_deref() {
+        Some("jwt") => Ok(false),
+        None | Some("" | "oidc") => Ok(true),
+        Some(other) => Err(Refusal::bad(format!("invalid 'role_type': {other}"))),
+    }
+}
+
+/// The issuer that lets in whom the client means. `None` while nobody has said whose tokens the mount takes, or who knows this cluster as a client.
+pub(super) fn issuer(
+    kind: &str,
+    name: String,
+    mount: Option<&Call>,
+    role: &Call,
+    grants: v1::Grants,
+) -> Result<Option<v1::Issuer>, Refusal> {
+    if kind == AWS {
+        return aws::issuer(name, mount, role, grants);
+    }
+    if is_of_browser(kind, role)? {
+        return of_browser(name, mount, role, grants);
+    }
+    let keys = mount.map(keys).transpose()?.flatten();
+    let url = mount.map(named_issuer).transpose()?.flatten();
+    let is_kubernetes = kind == "kubernetes";
+    let bound = if is_kubernetes { of_service_accounts(role)? } else { of_tokens(role)? };
+    if !is_kubernetes {
+        check_binding(keys.as_ref(), url.as_ref(), &bound)?;
+    }
+    let (Some(keys), (audience, bound_claims)) = (keys, bound) else { return Ok(None) };
+    let url = url.unwrap_or_else(|| usual_issuer(kind));
+    Ok(Some(v1::Issuer {
+        name,
+        audience: audience.unwrap_or_else(|| if is_kubernetes { url.clone() } else { NO_AUDIENCE.to_owned() }),
+        url,
+        keys: Some(keys),
+        // Where the client binds nothing it means everybody.
+        any_subject: say_nothing(&bound_claims),
+        bound_claims,
+        grants: Some(grants),
+        groups_claim: if is_kubernetes { String::new() } else { role.text("groups_claim")?.unwrap_or_default() },
+        ..Default::default()
+    }))
+}
+
+/// The issuer that lets in people who come from it with a browser. `None` while it does not know this cluster as a client.
+///
+/// Everybody whom it lets use that client is meant, if the role says nothing else.
+fn of_browser(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grants) -> Result<Option<v1::Issuer>, Refusal> {
+    if role.texts("allowed_redirect_uris")?.is_none_or(|uris| uris.is_empty()) {
+        return Err(Refusal::bad("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified."));
+    }
+    // An earlier release kept the name of a client without its secret, and found no places.
+    let Some(mount) = mount.filter(|mount| mount.body.contains_key(FOUND_PLACES)) else { return Ok(None) };
+    let (Some(keys), Some(url), Some(audience)) = (keys(mount)?, named_issuer(mount)?, mount.nonempty_text("oidc_client_id")?)
+    else {
+        return Ok(None);
+    };
+    if role.text("callback_mode")?.is_some_and(|mode| !["", "client"].contains(&mode.as_str())) {
+        return Err(Refusal::bad(
+            "callback_mode has to be client: the browser must be redirected to the program that started the login",
+        ));
+    }
+    if !role.texts("oauth2_metadata")?.unwrap_or_default().is_empty() {
+        return Err(Refusal::bad(
+            "oauth2_metadata is not supported by Holdfast: the identity provider's tokens are never returned",
+        ));
+    }
+    let mut bound_claims = bound_claims(role)?;
+    let audiences = role.texts("bound_audiences")?.unwrap_or_default();
+    if !audiences.is_empty() {
+        bound_claims.insert("aud".to_owned(), any_of(&audiences));
+    }
+    bound_claims.insert(NONCE.to_owned(), OF_BROWSER.to_owned());
+    let groups_claim = role.text("groups_claim")?.unwrap_or_default();
+    Ok(Some(v1::Issuer {
+        name,
+        url,
+        audience,
+        keys: Some(keys),
+        bound_claims,
+        grants: Some(grants),
+        groups_claim,
+        ..Default::default()
+    }))
+}
+
+/// Whether an issuer is what a client has said of a role and of its mount. It may bind fewer claims: an earlier release did not understand those that
+/// came as a text.
+pub(super) fn is_said(kind: &str, mount: &Call, role: &Call, known: &Issuer) -> Result<bool, Refusal> {
+    let said = issuer(kind, String::new(), Some(mount), role, v1::Grants::default())?;
+    Ok(said.is_some_and(|said| {
+        let is_bound = |(claim, wanted): (&String, &String)| said.bound_claims.get(claim) == Some(wanted);
+        said.url == known.url && said.audience == known.audience && known.bound_claims.iter().all(is_bound)
+    }))
+}
+
+/// Whose tokens a mount takes, for the setting [`Issuer::SOURCE`]. `None` where it takes none.
+pub(super) fn source(kind: &str, mount: &Call) -> Result<Option<String>, Refusal> {
+    if kind == AWS {
+        return Ok(aws::source(mount));
+    }
+    let url = named_issuer(mount)?.unwrap_or_else(|| usual_issuer(kind));
+    let keys = keys(mount)?.map(|(v1::issuer::Keys::Jwks(keys) | v1::issuer::Keys::JwksUrl(keys))| keys);
+    Ok(keys.map(|keys| Issuer::source_of(&url, &keys)))
+}
+
+/// Whose tokens a mount takes that does not say so.
+fn usual_issuer(kind: &str) -> String {
+    if kind == "kubernetes" { KUBERNETES.to_owned() } else { ANY_ISSUER.to_owned() }
+}
+
+/// Whose tokens a mount takes, where it says so.
+fn named_issuer(mount: &Call) -> Result<Option<String>, Refusal> {
+    for name in ["bound_issuer", FOUND_ISSUER, "oidc_discovery_url", "issuer"] {
+        if let Some(url) = mount.nonempty_text(name)? {
+            return Ok(Some(url));
+        }
+    }
+    Ok(None)
+}
+
+/// Refuses a role that binds nobody. An audience is enough, and so is a claim that says who.
+///
+/// Tokens may be for no audience where the keys themselves are written down: whoever has one was given it by who has the other half of the key. If
+/// the mount does not name him, the claim `iss` says who he is.
+fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audience, claims): &Bound) -> Result<(), Refusal> {
+    let is_here = keys.is_none_or(is_here);
+    if audience.is_none() && !is_here {
+        return Err(Refusal::bad(NEEDS_AUDIENCE));
+    }
+    let says_who = !say_nothing(claims) || (is_here && issuer.is_none() && claims.contains_key("iss"));
+    if says_who || (audience.is_some() && claims.is_empty()) {
+        return Ok(());
+    }
+    Err(Refusal::bad(if claims.is_empty() {
+        "must have at least one bound constraint when creating/updating a role: without any, everybody with a token may log in by it"
+    } else {
+        "bound_claims contains no claim that identifies the caller: all tokens for this audience have these claims"
+    }))
+}
+
+/// An audience, and claims with what they have to be.
+type Bound = (Option<String>, BTreeMap<String, String>);
+
+fn of_service_accounts(role: &Call) -> Result<Bound, Refusal> {
+    let mut claims = BTreeMap::new();
+    for (name, claim) in [
+        ("bound_service_account_names", "/kubernetes.io/serviceaccount/name"),
+        ("bound_service_account_namespaces", "/kubernetes.io/namespace"),
+    ] {
+        let texts = role.texts(name)?.unwrap_or_default();
+        if texts.is_empty() {
+            return Err(Refusal::bad(format!("{name:?} can not be empty")));
+        }
+        if !texts.iter().any(|text| text == "*") {
+            claims.insert(claim.to_owned(), as_patterns(&any_of(&texts)));
+        }
+    }
+    if role.nonempty_text("bound_service_account_namespace_selector")?.is_some() {
+        return Err(Refusal::bad("bound_service_account_namespace_selector is not supported by Holdfast: name the namespaces"));
+    }
+    Ok((role.nonempty_text("audience")?, claims))
+}
+
+fn of_tokens(role: &Call) -> Result<Bound, Refusal> {
+    let audiences = role.texts("bound_audiences")?.filter(|audiences| !audiences.is_empty());
+    Ok((audiences.as_deref().map(any_of), bound_claims(role)?))
+}
+
+/// What a role says of the claims of those who log in.
+fn bound_claims(role: &Call) -> Result<BTreeMap<String, String>, Refusal> {
+    let mut claims = bound(role.body.get("bound_claims").unwrap_or(&Value::Null)).map_err(Refusal::bad)?;
+    match role.text("bound_claims_type")?.as_deref() {
+        None | Some("" | "string") => {}
+        Some("glob") => claims.values_mut().for_each(|wanted| *wanted = as_patterns(wanted)),
+        Some(_) => return Err(Refusal::bad("bound_claims_type has to be string or glob")),
+    }
+    let subject = role.nonempty_text("bound_subject")?;
+    if claims.contains_key("sub") && subject.is_some() {
+        return Err(Refusal::bad("bound_subject and the claim \"sub\" are the same in Holdfast: name one of them"));
+    }
+    claims.extend(subject.map(|subject| ("sub".to_owned(), subject)));
+    Ok(claims)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    async fn put(role: Value) -> Result<v1::Issuer, Refusal> {
+        put_at(json!({ "bound_issuer": "https://ci.example.org", "jwks_url": "https://ci.example.org/keys" }), role).await
+    }
+
+    async fn put_at(mount: Value, role: Value) -> Result<v1::Issuer, Refusal> {
+        let mut whole = json!({ "role_type": "jwt", "bound_audiences": "holdfast" });
+        whole.as_object_mut().unwrap().extend(role.as_object().unwrap().clone());
+        let found = issuer(
+            "jwt",
+            "deploy".into(),
+            Some(&Call::writing(mount).await),
+            &Call::writing(whole).await,
+            v1::Grants::default(),
+        )?;
+        Ok(found.unwrap())
+    }
+
+    #[tokio::test]
+    async fn a_role_binds_what_the_command_line_says_or_is_refused() {
+        let made = put(json!({ "bound_claims": r#"{"project": "shop"}"# })).await.unwrap();
+        assert_eq!(made.bound_claims, BTreeMap::from([("project".to_owned(), "shop".to_owned())]));
+        assert!(!made.any_subject);
+        assert!(put(json!({})).await.unwrap().any_subject, "whoever binds nothing means everybody");
+        for wrong in [
+            json!({ "bound_claims": "project=shop" }),
+            json!({ "bound_claims": "" }),
+            json!({ "bound_claims": { "aud": "holdfast" } }),
+            json!({ "bound_claims": { "sub": "a" }, "bound_subject": "b" }),
+        ] {
+            assert_eq!(put(wrong.clone()).await.unwrap_err().code, 400, "{wrong}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_role_binds_patterns_and_several_audiences_but_not_a_pattern_that_everyone_matches() {
+        let role =
+            |pattern| json!({ "bound_audiences": "a,b", "bound_claims_type": "glob", "bound_claims": { "repository": pattern } });
+        let made = put(role("shop/*")).await.unwrap();
+        assert_eq!((made.audience.as_str(), made.bound_claims["repository"].as_str()), (r#"["a","b"]"#, r#"glob:["shop/*"]"#));
+        for open in ["*", "*/app", "repo:*", "repo:shop*"] {
+            assert_eq!(put(role(open)).await.unwrap_err().code, 400, "{open}");
+        }
+    }
+
+    #[tokio::test]
+    async fn tokens_by_a_key_that_is_written_down_need_no_issuer_and_no_audience() {
+        let role = json!({ "bound_audiences": null, "bound_claims": { "iss": "ci" } });
+        let made = put_at(by_key(), role.clone()).await.unwrap();
+        assert_eq!((made.url.as_str(), made.audience.as_str(), made.any_subject), ("*", "-", true));
+        assert_eq!(put(role).await.unwrap_err().code, 400);
+    }
+
+    /// A mount with a key that is written down, and no word of whose it is.
+    fn by_key() -> Value {
+        json!({ "jwt_validation_pubkeys": rcgen::KeyPair::generate().unwrap().public_key_pem() })
+    }
+
+    #[tokio::test]
+    async fn a_mount_tells_its_own_issuer_from_one_with_other_keys() {
+        let by_address = json!({ "bound_issuer": "https://ci.example.org", "jwks_url": "https://ci.example.org/keys" });
+        for mount in [by_address, by_key()] {
+            let made = put_at(mount.clone(), json!({ "bound_subject": "ana" })).await.unwrap();
+            let Some(v1::issuer::Keys::Jwks(keys) | v1::issuer::Keys::JwksUrl(keys)) = made.keys else { panic!("it has keys") };
+            let source = source("jwt", &Call::writing(mount).await).unwrap().unwrap();
+            assert_eq!(source, Issuer::source_of(&made.url, &keys));
+            assert_ne!(source, Issuer::source_of(&made.url, "https://eve.example.org/keys"));
+        }
+        assert_eq!(source("cert", &Call::writing(json!({})).await).unwrap(), None);
+    }
+
+    #[tokio::test]
+    async fn a_role_by_a_key_alone_that_binds_nobody_is_refused() {
+        let mut mount = by_key();
+        for nobody in [json!({ "bound_audiences": null }), json!({ "bound_claims": { "typ": "JWT" } })] {
+            assert_eq!(put_at(mount.clone(), nobody.clone()).await.unwrap_err().code, 400, "{nobody} binds nobody");
+        }
+        mount["bound_issuer"] = "ci".into();
+        let role = json!({ "bound_audiences": null, "bound_claims": { "iss": "ci" } });
+        assert_eq!(put_at(mount, role).await.unwrap_err().code, 400, "all tokens of the issuer have his name");
+    }
+
+    /// What comes of a role for browsers, with these settings besides, at a mount.
+    async fn put_for_browser(mount: &Value, more: Value) -> Result<Option<v1::Issuer>, Refusal> {
+        let mut whole = json!({ "user_claim": "email", "allowed_redirect_uris": "http://localhost:8250/oidc/callback" });
+        whole.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        let (mount, role) = (Call::writing(mount.clone()).await, Call::writing(whole).await);
+        issuer("oidc", "people".into(), Some(&mount), &role, v1::Grants::default())
+    }
+
+    #[tokio::test]
+    async fn people_come_with_a_browser_once_their_issuer_knows_this_cluster() {
+        let (url, keys) = ("https://idp.example.org", "https://idp.example.org/keys");
+        let mut mount = json!({ "oidc_discovery_url": url, "oidc_client_id": "holdfast", FOUND: keys });
+        assert!(put_for_browser(&mount, json!({})).await.unwrap().is_none(), "nobody has said the secret of the client");
+        mount[FOUND_PLACES] = json!({});
+        let everybody = put_for_browser(&mount, json!({})).await.unwrap().unwrap();
+        assert_eq!((everybody.url.as_str(), everybody.audience.as_str(), everybody.any_subject), (url, "holdfast", false));
+        assert_eq!(everybody.bound_claims, BTreeMap::from([(NONCE.to_owned(), OF_BROWSER.to_owned())]));
+        let some = json!({ "bound_claims": { "groups": "ops" }, "bound_audiences": "holdfast,shop" });
+        let some = put_for_browser(&mount, some).await.unwrap().unwrap().bound_claims;
+        assert_eq!((some["groups"].as_str(), some["aud"].as_str(), some.len()), ("ops", r#"["holdfast","shop"]"#, 3));
+        for wrong in [
+            json!({ "allowed_redirect_uris": [] }),
+            json!({ "role_type": "none" }),
+            json!({ "callback_mode": "device" }),
+            json!({ "oauth2_metadata": "access_token" }),
+        ] {
+            assert_eq!(put_for_browser(&mount, wrong.clone()).await.unwrap_err().code, 400, "{wrong}");
+        }
+    }
+}

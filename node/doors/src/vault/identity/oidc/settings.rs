@@ -1,0 +1,260 @@
+//! What is kept of keys that sign and of roles that they sign for, beside the keys themselves.
+
+use crate::vault::Vault;
+use crate::vault::call::Call;
+use crate::vault::paths::to_holdfast;
+use crate::vault::reply::Refusal;
+use crate::vault::settings_store::{Entry, HOME, SIGNED_FOR, all_of, one_of};
+use node_domain::State;
+use node_domain::areas::transit::{KeyKind, KeyVersion, TransitKey};
+use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
+use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The kind under which settings of keys are kept.
+pub(super) const KEYS: &str = "oidc/keys";
+
+/// The key that a role has where nobody made one.
+pub(super) const DEFAULT: &str = "default";
+
+/// How a token is signed: its word in JSON Web Signature, the type of the key, and the hash.
+pub(super) const ALGORITHMS: [(&str, KeyKind, &str); 7] = [
+    ("RS256", KeyKind::Rsa2048, "sha2-256"),
+    ("RS384", KeyKind::Rsa2048, "sha2-384"),
+    ("RS512", KeyKind::Rsa2048, "sha2-512"),
+    ("ES256", KeyKind::EcdsaP256, "sha2-256"),
+    ("ES384", KeyKind::EcdsaP384, "sha2-384"),
+    ("ES512", KeyKind::EcdsaP521, "sha2-512"),
+    ("EdDSA", KeyKind::Ed25519, ""),
+];
+
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+
+/// What clients say of a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Settings {
+    pub(super) algorithm: String,
+    pub(super) rotation_seconds: u64,
+    pub(super) verification_seconds: u64,
+    /// Roles that may have tokens signed by it, by their client ids; `*` is all.
+    pub(super) clients: Vec<String>,
+    /// A version, and the maximum verification time of this version and all before it, in seconds. A rotation can set it, because a lost
+    /// key has to be believed for less time than others.
+    pub(super) hurried: Option<(u32, u64)>,
+    /// The newest version when the period last changed, and when it begins to sign. A new period must not move that.
+    pub(super) pinned: Option<(u32, Stamp)>,
+}
+
+impl Settings {
+    pub(super) fn new() -> Settings {
+        Settings {
+            algorithm: ALGORITHMS[0].0.to_owned(),
+            rotation_seconds: DAY_SECONDS,
+            verification_seconds: DAY_SECONDS,
+            clients: Vec::new(),
+            hurried: None,
+            pinned: None,
+        }
+    }
+
+    fn read(entry: &Entry) -> Settings {
+        let number = |name: &str| entry.get(name).and_then(|text| text.parse().ok());
+        // One text would be too short for many clients.
+        let clients: String =
+            entry.iter().filter(|(name, _)| name.starts_with("clients")).map(|(_, part)| part.as_str()).collect();
+        let pinned = entry.get("pinned").and_then(|text| text.split_once(' '));
+        let hurried = entry.get("hurried").and_then(|text| text.split_once(' '));
+        Settings {
+            algorithm: entry.get("algorithm").cloned().unwrap_or_default(),
+            rotation_seconds: number("rotation_seconds").unwrap_or(DAY_SECONDS),
+            verification_seconds: number("verification_seconds").unwrap_or(DAY_SECONDS),
+            clients: clients.split(',').filter(|id| !id.is_empty()).map(str::to_owned).collect(),
+            pinned: pinned.and_then(|(version, start)| Some((version.parse().ok()?, Stamp(start.parse().ok()?)))),
+            hurried: hurried.and_then(|(version, seconds)| Some((version.parse().ok()?, seconds.parse().ok()?))),
+        }
+    }
+
+    pub(super) fn written(&self) -> Entry {
+        let mut entry: Entry = [
+            ("algorithm".to_owned(), self.algorithm.clone()),
+            ("rotation_seconds".to_owned(), self.rotation_seconds.to_string()),
+            ("verification_seconds".to_owned(), self.verification_seconds.to_string()),
+        ]
+        .into();
+        entry.extend(self.hurried.map(|(version, seconds)| ("hurried".to_owned(), format!("{version} {seconds}"))));
+        entry.extend(self.pinned.map(|(version, start)| ("pinned".to_owned(), format!("{version} {}", start.0))));
+        let (mut rest, mut number) = (self.clients.join(","), 0);
+        while !rest.is_empty() {
+            let more = rest.split_off(rest.floor_char_boundary(CUSTOM_VALUE_BYTES_MAX));
+            entry.insert(format!("clients{number:02}"), std::mem::replace(&mut rest, more));
+            number += 1;
+        }
+        entry
+    }
+
+    pub(super) fn lets_sign(&self, client: &str) -> bool {
+        self.clients.iter().any(|id| id == "*" || id == client)
+    }
+
+    pub(super) fn kind(&self) -> Option<(KeyKind, &'static str)> {
+        ALGORITHMS.iter().find(|(word, ..)| *word == self.algorithm).map(|(_, kind, hash)| (*kind, *hash))
+    }
+
+    /// When each version begins to sign.
+    pub(super) fn starts(&self, key: &TransitKey) -> Vec<(u32, Stamp)> {
+        let (starts, _) = key.signing_schedule();
+        starts.into_iter().map(|start| self.pinned.filter(|pinned| pinned.0 == start.0).unwrap_or(start)).collect()
+    }
+
+    /// The version that signs: the newest, unless it is only published so far and the one before it was not withdrawn.
+    pub(super) fn signer(&self, key: &TransitKey, now: Stamp) -> u32 {
+        let is_withdrawn =
+            |number: u32| self.hurried.is_some_and(|(up_to, _)| number <= up_to) || key.to_protect(number, "signing").is_err();
+        let is_ahead =
+            |number: u32, start: Stamp| key.versions.get(&number).is_some_and(|version| now.max(version.created) < start);
+        match self.starts(key)[..] {
+            [.., (before, _), (newest, start)] if is_ahead(newest, start) && !is_withdrawn(before) => before,
+            _ => key.newest(),
+        }
+    }
+
+    /// The versions by which signatures are checked: the one that signs, the next one, and each that signed a while ago.
+    pub(super) fn believed<'a>(&self, key: &'a TransitKey, now: Stamp) -> Vec<&'a Arc<KeyVersion>> {
+        let starts = self.starts(key);
+        let is_believed = |version: &Arc<KeyVersion>| {
+            let later = starts.iter().filter(|(number, _)| *number > version.number);
+            let Some(replaced) = later.map(|(_, start)| *start).min() else { return true };
+            let hurried = self.hurried.filter(|(up_to, _)| version.number <= *up_to);
+            let withdrawn = hurried.and_then(|(up_to, seconds)| {
+                Some(key.versions.get(&(up_to + 1))?.created.min(replaced).plus_ms(seconds.saturating_mul(1000)))
+            });
+            now < replaced.plus_ms(self.verification_seconds.saturating_mul(1000)) && withdrawn.is_none_or(|end| now < end)
+        };
+        key.versions.values().filter(|version| is_believed(version)).collect()
+    }
+}
+
+/// How rules and the shelf name the key of this name and algorithm.
+pub(super) fn at(name: &str, algorithm: &str) -> String {
+    format!("identity/{}/{algorithm}", to_holdfast(name))
+}
+
+/// What is said of a key.
+pub(super) fn settings(vault: &Vault, name: &str) -> Option<Settings> {
+    vault.shelved(KEYS, name).map(|entry| Settings::read(&entry))
+}
+
+/// The key itself, with its secret half sealed.
+pub(super) fn found(vault: &Vault, name: &str, settings: &Settings) -> Option<Arc<TransitKey>> {
+    let path = SecretPath::parse(&at(name, &settings.algorithm)).ok()?;
+    vault.door.view().state.areas().transit.key(&EnvironmentName::parse(HOME).ok()?, &path).cloned()
+}
+
+/// The keys that sign for roles, each with its settings.
+pub(super) fn signing(state: &State) -> Vec<(Settings, Arc<TransitKey>)> {
+    let home = EnvironmentName::parse(HOME).ok().and_then(|name| state.environment(&name).ok());
+    let Some(home) = home else { return Vec::new() };
+    let names: BTreeSet<String> = all_of(home, SIGNED_FOR).iter().map(|(_, role)| Role::read(role).key).collect();
+    let of_one = |name: String| {
+        let settings = Settings::read(&one_of(home, KEYS, &name)?);
+        let path = SecretPath::parse(&at(&name, &settings.algorithm)).ok()?;
+        let key = state.areas().transit.key(&home.about.name, &path)?.clone();
+        Some((settings, key))
+    };
+    names.into_iter().filter_map(of_one).collect()
+}
+
+/// Refuses a caller who may not manage these keys and roles. That takes the capability `identities`.
+pub(super) async fn check(vault: &Vault, call: &Call) -> Result<(), Refusal> {
+    vault.check_may(call, "identities", "", "entity/oidc/").await
+}
+
+/// One role; its template stands beside it, and may be long.
+#[derive(Clone)]
+pub(super) struct Role {
+    pub(super) key: String,
+    /// Whom tokens are for.
+    pub(super) client_id: String,
+    pub(super) ttl_seconds: u64,
+}
+
+impl Role {
+    fn read(entry: &Entry) -> Role {
+        let text = |name: &str| entry.get(name).cloned().unwrap_or_default();
+        Role { key: text("key"), client_id: text("client_id"), ttl_seconds: text("ttl_seconds").parse().unwrap_or(0) }
+    }
+}
+
+pub(super) fn role(vault: &Vault, name: &str) -> Option<Role> {
+    vault.shelved(SIGNED_FOR, name).map(|entry| Role::read(&entry))
+}
+
+pub(super) fn roles(vault: &Vault) -> impl Iterator<Item = (String, Role)> + use<> {
+    vault.shelf(SIGNED_FOR).into_iter().map(|(name, entry)| (name, Role::read(&entry)))
+}
+
+/// The roles whose tokens a key signs.
+pub(super) fn roles_of_key(vault: &Vault, key: &str) -> impl Iterator<Item = (String, Role)> + use<> {
+    let key = key.to_owned();
+    roles(vault).filter(move |(_, role)| role.key == key)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+    use node_domain::sealed::{SealRef, Sealed};
+
+    fn version(number: u32, hour: u64) -> (u32, Arc<KeyVersion>) {
+        let seal = SealRef { key_version: 1, value_id: [0; 16], digest: [0; 32], size_bytes: 0, structured: false };
+        let sealed = Sealed { seal, payload: None, reuse: Default::default(), checked: None };
+        (number, Arc::new(KeyVersion { number, created: Stamp(hour * 3_600_000_000), public: Bytes::new(), sealed }))
+    }
+
+    #[test]
+    fn settings_come_back_as_they_were_written_however_many_clients_there_are() {
+        let clients = (0..100).map(|number| format!("{number:026}")).collect();
+        let settings = Settings { clients, hurried: Some((3, 0)), pinned: Some((4, Stamp(5))), ..Settings::new() };
+        let written = settings.written();
+        assert!(written.values().all(|value| value.len() <= CUSTOM_VALUE_BYTES_MAX));
+        assert_eq!(Settings::read(&written), settings);
+        assert!(settings.lets_sign(&format!("{:026}", 99)) && !settings.lets_sign("other"));
+    }
+
+    #[test]
+    fn a_scheduled_version_is_published_before_it_signs_and_a_manual_one_signs_at_once() {
+        let hour = |hour: u64| Stamp(hour * 3_600_000_000);
+        let mut key = TransitKey { versions: [version(1, 0), version(2, 12)].into_iter().collect(), ..Default::default() };
+        key.terms.rotate_every_ms = DAY_SECONDS * 1000;
+        let settings = Settings { verification_seconds: 3600, ..Settings::new() };
+        let seen =
+            |settings: &Settings, key: &TransitKey, at| (settings.signer(key, hour(at)), settings.believed(key, hour(at)).len());
+        assert_eq!([12, 23, 24, 25].map(|at| seen(&settings, &key, at)), [(1, 2), (1, 2), (2, 2), (2, 1)]);
+        assert_eq!(key.signing_schedule().1, Some(hour(36)));
+        assert_eq!(seen(&Settings { hurried: Some((1, 0)), ..settings.clone() }, &key, 13), (2, 1));
+
+        let pinned = Settings { pinned: settings.starts(&key).pop(), ..settings.clone() };
+        key.terms.rotate_every_ms *= 7;
+        assert_eq!(seen(&pinned, &key, 23), (1, 2), "a new period invalidates no token");
+        key.terms.rotate_every_ms /= 7;
+        key.versions.insert(3, version(3, 15).1);
+        assert_eq!([15, 16].map(|at| seen(&settings, &key, at)), [(3, 3), (3, 1)]);
+    }
+
+    #[test]
+    fn a_version_is_believed_for_a_while_after_the_next_one_came() {
+        let key =
+            TransitKey { versions: [version(1, 1), version(2, 10), version(3, 20)].into_iter().collect(), ..Default::default() };
+        let settings = Settings { verification_seconds: 15 * 3600, ..Settings::new() };
+        let believed = |settings: &Settings, hour: u64| {
+            settings.believed(&key, Stamp(hour * 3_600_000_000)).iter().map(|version| version.number).collect::<Vec<_>>()
+        };
+        assert_eq!(
+            (believed(&settings, 21), believed(&settings, 26), believed(&settings, 36)),
+            (vec![1, 2, 3], vec![2, 3], vec![3])
+        );
+        let hurried = Settings { hurried: Some((2, 0)), ..settings };
+        assert_eq!(believed(&hurried, 21), [3], "nobody believes a key that was lost");
+    }
+}

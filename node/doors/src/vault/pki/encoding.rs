@@ -1,0 +1,155 @@
+//! Certificates and keys in the forms that clients of Vault ask for.
+
+use super::Desk;
+use crate::vault::call::Call;
+use crate::vault::reply::Refusal;
+use node_domain::areas::transit::KeyKind;
+use node_services::transit::usual;
+use proto::v1;
+use rustls_pki_types::PrivatePkcs8KeyDer;
+use rustls_pki_types::pem::PemObject;
+use serde_json::{Map, Value};
+use zeroize::Zeroizing;
+
+/// How an answer is written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    Pem,
+    Der,
+    /// The key and all certificates one after the other.
+    Bundle,
+}
+
+impl Format {
+    pub(super) fn of(call: &Call) -> Result<Format, Refusal> {
+        match call.text("format")?.unwrap_or_default().as_str() {
+            "" | "pem" => Ok(Format::Pem),
+            "der" => Ok(Format::Der),
+            "pem_bundle" => Ok(Format::Bundle),
+            _ => Err(Refusal::bad("the \"format\" path parameter must be \"pem\", \"der\", or \"pem_bundle\"")),
+        }
+    }
+
+    /// PEM as it is, or what is in it as base64.
+    pub(super) fn write(self, pem: &str) -> String {
+        match self {
+            Format::Der => pem.lines().filter(|line| !line.starts_with("-----")).collect(),
+            Format::Pem | Format::Bundle => pem.trim().to_owned(),
+        }
+    }
+
+    pub(super) fn write_all(self, pems: &[String]) -> Value {
+        pems.iter().map(|pem| self.write(pem)).collect::<Vec<_>>().into()
+    }
+}
+
+/// The private key, in the form that Vault has for its type, unless the client wants PKCS #8.
+pub(super) fn private_key(call: &Call, format: Format, pkcs8: &str, kind: (&str, u32)) -> Result<Zeroizing<String>, Refusal> {
+    let wants_pkcs8 = call.text("private_key_format")?.is_some_and(|form| form == "pkcs8");
+    let kind = match kind {
+        ("rsa", _) => KeyKind::Rsa2048,
+        ("ec", 384) => KeyKind::EcdsaP384,
+        ("ec", 521) => KeyKind::EcdsaP521,
+        ("ec", _) => KeyKind::EcdsaP256,
+        _ => KeyKind::Ed25519,
+    };
+    if wants_pkcs8 || kind == KeyKind::Ed25519 {
+        return Ok(Zeroizing::new(format.write(pkcs8)));
+    }
+    let der = PrivatePkcs8KeyDer::from_pem_slice(pkcs8.as_bytes()).map_err(|_| Refusal::bad("the key is damaged"))?;
+    let text = usual(kind, der.secret_pkcs8_der()).map_err(Refusal::bad)?;
+    Ok(Zeroizing::new(format.write(&text)))
+}
+
+/// Puts a private key into an answer, and before the certificate in a bundle.
+pub(super) fn add_key(
+    data: &mut Map<String, Value>,
+    call: &Call,
+    format: Format,
+    pkcs8: &str,
+    kind: (&str, u32),
+) -> Result<(), Refusal> {
+    let key = private_key(call, format, pkcs8, kind)?;
+    let first = if data.contains_key("csr") { "csr" } else { "certificate" };
+    if format == Format::Bundle
+        && let Some(Value::String(text)) = data.get_mut(first)
+    {
+        *text = format!("{}\n{text}", key.as_str());
+    }
+    data.insert("private_key".into(), key.as_str().into());
+    data.insert("private_key_type".into(), kind.0.into());
+    Ok(())
+}
+
+/// Parts of a subject that Vault takes a list for; there is one of each here.
+const LISTS: [&str; 7] = ["country", "organization", "ou", "locality", "province", "street_address", "postal_code"];
+
+/// Whom a certificate is about, as far as the client says it besides the common name.
+pub(super) fn subject(call: &Call) -> Result<std::collections::BTreeMap<String, String>, Refusal> {
+    let mut subject = std::collections::BTreeMap::new();
+    for part in LISTS {
+        let mut texts = call.texts(part)?.unwrap_or_default();
+        if let Some(Value::String(whole)) = call.sent(part).filter(|_| texts.len() > 1) {
+            call.warn(format!("{part} is used as one value, with its commas"));
+            texts = vec![whole];
+        }
+        if texts.len() > 1 {
+            return Err(Refusal::bad(format!("{part}: a certificate can have only one value, not {}", texts.len())));
+        }
+        subject.extend(texts.into_iter().map(|text| (part.to_owned(), text)));
+    }
+    Ok(subject)
+}
+
+const NAME_CONSTRAINTS: [&str; 7] = [
+    "excluded_dns_domains",
+    "excluded_email_addresses",
+    "excluded_ip_ranges",
+    "excluded_uri_domains",
+    "permitted_email_addresses",
+    "permitted_ip_ranges",
+    "permitted_uri_domains",
+];
+
+/// What the client wants in a certificate. `is_own`: no role says whom it is about.
+pub(super) fn wish(desk: &Desk<'_>, is_own: bool) -> Result<v1::CertificateWish, Refusal> {
+    let call = desk.call;
+    if let Some(id) = call.texts("user_ids")?.unwrap_or_default().first() {
+        // Clients look for these words.
+        return Err(Refusal::bad(format!(
+            "user_id {id} is not allowed by this role: Holdfast does not support user ids in certificates"
+        )));
+    }
+    for unknown in ["other_sans", "skid", "policy_identifiers", "ext_key_usage_oids", "not_before"] {
+        if call.texts(unknown)?.is_some_and(|texts| !texts.is_empty()) {
+            return Err(Refusal::bad(format!("{unknown} is not supported")));
+        }
+    }
+    call.refuse_any(&NAME_CONSTRAINTS, "The only name constraint is permitted_dns_domains")?;
+    if is_own {
+        call.refuse_any(&["ext_key_usage"], "The certificate of an authority has no extended key usage")?;
+    }
+    let mut subject = if is_own { subject(call)? } else { Default::default() };
+    for part in ["common_name", "serial_number"] {
+        subject.extend(call.nonempty_text(part)?.map(|text| (part.to_owned(), text)));
+    }
+    let ends_at_ms = match call.nonempty_text("not_after")? {
+        None => 0,
+        Some(text) => {
+            let time = text.parse::<jiff::Timestamp>().ok().and_then(|time| u64::try_from(time.as_millisecond()).ok());
+            time.ok_or_else(|| Refusal::bad("not_after is not a valid time: write it like 2027-01-31T12:00:00Z"))?
+        }
+    };
+    Ok(v1::CertificateWish {
+        subject,
+        names: call.texts("alt_names")?.unwrap_or_default(),
+        ips: call.texts("ip_sans")?.unwrap_or_default(),
+        uris: call.texts("uri_sans")?.unwrap_or_default(),
+        excludes_common_name: call.is_on("exclude_cn_from_sans")?,
+        ttl_ms: call.span_ms("ttl")?.unwrap_or(0),
+        ttl_ms_max: desk.ttl_ms_max,
+        ends_at_ms,
+        key_usages: Vec::new(),
+        purposes: Vec::new(),
+    })
+}

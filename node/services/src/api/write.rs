@@ -1,0 +1,403 @@
+//! Commands that carry a sealed value: the plaintext ends here.
+
+use crate::api::convert;
+use crate::request::{Caller, ServiceContext};
+use node_core::engine::View;
+use node_core::engine::barrier::SealingError;
+use node_core::engine::rules::Candidate;
+use node_core::status::Refused;
+use node_domain::command::{Expectation, TransactChange, TransactItem};
+use node_domain::decide::{Clearance, Purpose};
+use node_domain::ids::{EnvironmentName, SecretId, SecretPath};
+use node_domain::limits;
+use node_domain::operation::{Operation, RECOVERY_LEVEL};
+use node_domain::policy::Capability;
+use node_domain::sealed::{Checked, Held, Sealed};
+use node_domain::secret::{Secret, SecretType, Version, VersionState};
+use node_domain::state::EnvironmentAbout;
+use node_domain::{Command, Rejection};
+use prost::Message;
+use proto::v1;
+use storage::materialized::MaterializedError;
+use storage_crypto::secret_bytes::SecretBytes;
+
+/// A request up to this size is encrypted before its permission is checked. That is cheaper than the extra record by which a node makes
+/// sure that its own denial is not out of date.
+const UNCHECKED_BYTES_MAX: usize = 4 << 10;
+
+impl ServiceContext {
+    /// Denies a caller who may neither create nor update the secret, as the leader would.
+    async fn check_may_write(&self, caller: &Caller, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
+        let may = |view: &View| {
+            let asking = caller.asking(view, caller.token(view)?);
+            let authorize = |capability| view.state.authorize(&asking, capability, Some(environment), path.as_str()).map(drop);
+            if caller.operation == Operation::ChangePropose && authorize(Capability::Promote).is_ok() {
+                return Ok(());
+            }
+            match authorize(Capability::Update) {
+                Err(Rejection::Denied { principal, subject, environment, why, .. }) => authorize(Capability::Create)
+                    .map_err(|_| Rejection::Denied { principal, capability: "write".into(), subject, environment, why }),
+                other => other,
+            }
+        };
+        self.settled(caller, may).await
+    }
+
+    pub(crate) async fn parse_put(&self, caller: &Caller, message: &v1::PutRequest) -> Result<Command, Rejection> {
+        self.check_known(caller).await?;
+        let path = convert::path(&message.path)?;
+        let (environment, about) = self.environment(caller, &message.environment).await?;
+        if message.encoded_len() > UNCHECKED_BYTES_MAX {
+            self.check_may_write(caller, &environment, &path).await?;
+        }
+        let plaintext = convert::plaintext(message.value.as_ref())?;
+        let change = convert::about_change(message.metadata.as_ref())?;
+        let view = self.view();
+        let kind = change.kind.unwrap_or_else(|| kind_of(&view, &environment, &path));
+        let holding = Holding { environment: &environment, path: &path, kind, structured: plaintext.structured };
+        let sealed = self.seal_checked(&view, &about, &holding, &plaintext.bytes)?;
+        let expect = convert::expectation(message.expect.as_ref())?;
+        Ok(Command::Put { environment, path, sealed, expect, about: change, patch: false })
+    }
+
+    /// Merges fields into the newest version, which is the one that the caller expects where he expects one. The merged value is
+    /// sealed for exactly that version: if it moved on meanwhile, the leader refuses, and the caller of this may try again.
+    pub(crate) async fn parse_patch(&self, caller: &Caller, message: &v1::PatchRequest) -> Result<Command, Rejection> {
+        self.check_known(caller).await?;
+        let path = convert::path(&message.path)?;
+        let set = message.set.clone().unwrap_or_default();
+        convert::check_fields(&set)?;
+        let expected = match convert::expectation(message.expect.as_ref())? {
+            Some(Expectation::Absent) => return Err(Rejection::invalid("a patch needs an expected version to start from")),
+            Some(Expectation::Version(version)) => Some(version),
+            None => None,
+        };
+        let (environment, about) = self.environment(caller, &message.environment).await?;
+        let start = (Capability::Update, Start::Newest { expected });
+        let (version, _, opened) = self.stored(caller, &environment, &path, start).await?;
+        if !version.seal.structured {
+            return Err(Rejection::invalid(format!("{path} v{} has no fields: put the whole value", version.number)));
+        }
+        let mut fields = v1::Fields::decode(opened.expose()).map_err(|error| Rejection::invalid(error.to_string()))?;
+        fields.json.extend(set.json);
+        message.remove.iter().for_each(|name| drop(fields.json.remove(name)));
+        let merged = v1::Value { kind: Some(v1::value::Kind::Fields(fields)) };
+        let plaintext = convert::plaintext(Some(&merged)).map_err(without_length)?;
+        let view = self.view();
+        let kind = kind_of(&view, &environment, &path);
+        let holding = Holding { environment: &environment, path: &path, kind, structured: true };
+        let sealed = self.seal_checked(&view, &about, &holding, &plaintext.bytes)?;
+        let expect = Some(Expectation::Version(version.number));
+        Ok(Command::Put { environment, path, sealed, expect, about: Default::default(), patch: true })
+    }
+
+    pub(crate) async fn parse_rollback(&self, caller: &Caller, message: &v1::RollbackRequest) -> Result<Command, Rejection> {
+        self.check_known(caller).await?;
+        let path = convert::path(&message.path)?;
+        let (environment, _) = self.environment(caller, &message.environment).await?;
+        let start = (Capability::Update, Start::Version(message.to_version));
+        let (_, mut sealed, opened) = self.stored(caller, &environment, &path, start).await?;
+        let view = self.view();
+        let kind = kind_of(&view, &environment, &path);
+        let holding = Holding { environment: &environment, path: &path, kind, structured: sealed.seal.structured };
+        sealed.checked = self.held(&view, &holding, opened.expose());
+        let expect = convert::expectation(message.expect.as_ref())?;
+        Ok(Command::Rollback { environment, path, to: message.to_version, sealed, expect })
+    }
+
+    pub(crate) async fn parse_copy(&self, caller: &Caller, message: &v1::CopyRequest) -> Result<Command, Rejection> {
+        self.check_known(caller).await?;
+        let (from, to) = (convert::path(&message.from)?, convert::path(&message.to)?);
+        let (environment, _) = self.environment(caller, &message.environment).await?;
+        let start = (Capability::Read, Start::Newest { expected: None });
+        let (_, mut sealed, opened) = self.stored(caller, &environment, &from, start).await?;
+        let view = self.view();
+        let kind = kind_of(&view, &environment, &from);
+        let holding = Holding { environment: &environment, path: &to, kind, structured: sealed.seal.structured };
+        sealed.checked = self.held(&view, &holding, opened.expose());
+        Ok(Command::Copy { environment, from, to, sealed, expect: convert::expectation(message.expect.as_ref())? })
+    }
+
+    pub(crate) async fn parse_transact(&self, caller: &Caller, message: &v1::TransactRequest) -> Result<Command, Rejection> {
+        let (environment, items) = self.parse_items(caller, message, message.encoded_len()).await?;
+        Ok(Command::Transact { environment, items })
+    }
+
+    pub(crate) async fn parse_transact_many(
+        &self,
+        caller: &Caller,
+        message: &v1::TransactManyRequest,
+    ) -> Result<Command, Rejection> {
+        if let [only] = &message.transactions[..] {
+            return self.parse_transact(caller, only).await;
+        }
+        self.check_feature(RECOVERY_LEVEL, "a transaction across environments")?;
+        let count = message.transactions.iter().map(|part| part.items.len().max(1)).sum();
+        convert::check_count("transaction items", count, limits::TRANSACTION_ITEMS_MAX)?;
+        let (mut parts, request_bytes) = (Vec::new(), message.encoded_len());
+        for part in &message.transactions {
+            parts.push(self.parse_items(caller, part, request_bytes).await?);
+        }
+        Ok(Command::TransactMany { parts })
+    }
+
+    async fn parse_items(
+        &self,
+        caller: &Caller,
+        message: &v1::TransactRequest,
+        request_bytes: usize,
+    ) -> Result<(EnvironmentName, Vec<TransactItem>), Rejection> {
+        self.check_known(caller).await?;
+        let (environment, about) = self.environment(caller, &message.environment).await?;
+        if message.items.len() > limits::TRANSACTION_ITEMS_MAX {
+            return Err(Rejection::invalid(format!("a transaction must have 1 to {} items", limits::TRANSACTION_ITEMS_MAX)));
+        }
+        let is_large = request_bytes > UNCHECKED_BYTES_MAX;
+        for item in message.items.iter().filter(|item| is_large && matches!(item.change, Some(v1::transact_item::Change::Put(_))))
+        {
+            self.check_may_write(caller, &environment, &convert::path(&item.path)?).await?;
+        }
+        let mut items = Vec::with_capacity(message.items.len());
+        for item in &message.items {
+            let change = match item
+                .change
+                .as_ref()
+                .ok_or_else(|| Rejection::invalid("each transaction item must be a put, a delete or a check"))?
+            {
+                v1::transact_item::Change::Put(put) => {
+                    let plaintext = convert::plaintext(put.value.as_ref())?;
+                    let change = convert::about_change(put.metadata.as_ref())?;
+                    let (view, path) = (self.view(), convert::path(&item.path)?);
+                    let kind = change.kind.unwrap_or_else(|| kind_of(&view, &environment, &path));
+                    let holding = Holding { environment: &environment, path: &path, kind, structured: plaintext.structured };
+                    let sealed = self.seal_checked(&view, &about, &holding, &plaintext.bytes)?;
+                    TransactChange::Put { sealed: Box::new(sealed), about: Box::new(change) }
+                }
+                v1::transact_item::Change::Delete(true) => TransactChange::Delete,
+                v1::transact_item::Change::Check(true) => TransactChange::Check,
+                _ => return Err(Rejection::invalid("delete and check must be true or omitted")),
+            };
+            let expect = convert::expectation(item.expect.as_ref())?;
+            items.push(TransactItem { path: convert::path(&item.path)?, expect, change });
+        }
+        Ok((environment, items))
+    }
+
+    pub(crate) async fn parse_move(&self, caller: &Caller, message: &v1::CopyRequest) -> Result<Command, Rejection> {
+        if message.expect.is_some() {
+            return Err(Rejection::invalid("a move always requires that its target does not exist: omit expect"));
+        }
+        let (from, to) = (convert::path(&message.from)?, convert::path(&message.to)?);
+        let environment = EnvironmentName::parse(&message.environment)?;
+        let needed = [Capability::Delete, Capability::Read];
+        let held = self.held_standing(caller, &environment, (&from, &needed), |secret| (to.clone(), secret.about.kind)).await?;
+        Ok(Command::Move { environment, from, to, held })
+    }
+
+    pub(crate) async fn parse_set_metadata(
+        &self,
+        caller: &Caller,
+        message: &v1::SetMetadataRequest,
+    ) -> Result<Command, Rejection> {
+        let environment = EnvironmentName::parse(&message.environment)?;
+        let path = convert::path(&message.path)?;
+        let about = convert::about_change(message.metadata.as_ref())?;
+        let held = match about.kind {
+            Some(kind) => {
+                // A rule that looks into the value tells of it: so may only somebody who may read it.
+                let needed = [Capability::Metadata, Capability::Read];
+                self.held_standing(caller, &environment, (&path, &needed), |_| (path.clone(), kind)).await?
+            }
+            None => None,
+        };
+        Ok(Command::SetMetadata { environment, path, about, held })
+    }
+
+    /// The newest value that stands there, held against the rules for where and as what it is going to stand. Nothing where there are
+    /// no rules; and nothing is opened where none looks into it, nor for whoever may not do it: the leader says why.
+    async fn held_standing(
+        &self,
+        caller: &Caller,
+        environment: &EnvironmentName,
+        (path, needed): (&SecretPath, &[Capability]),
+        going: impl Fn(&Secret) -> (SecretPath, SecretType),
+    ) -> Result<Option<Box<Held>>, Rejection> {
+        caller.admitted()?;
+        let view = self.view();
+        let rules = &view.state.guard().rules;
+        if rules.is_empty() {
+            return Ok(None);
+        }
+        let Some(secret) = view.state.environment(environment).ok().and_then(|home| home.secrets.get(path)) else {
+            return Ok(None);
+        };
+        let newest = secret.versions.last().filter(|newest| newest.state != VersionState::Destroyed);
+        let Some(newest) = newest else { return Ok(None) };
+        let (to, kind) = going(secret);
+        let value_id = newest.seal.value_id;
+        if !rules.about(environment, &to, kind).any(|rule| rule.looks_into_values()) {
+            let checked = Checked { rules: rules.changed(), kind, broken: None };
+            return Ok(Some(Box::new(Held { value_id, checked })));
+        }
+        let may = caller.token(&view).is_ok_and(|token| {
+            let asking = caller.asking(&view, token);
+            let may = |capability: &Capability| view.state.authorize(&asking, *capability, Some(environment), path.clone());
+            needed.iter().all(|capability| may(capability).is_ok())
+        });
+        if !may {
+            return Ok(None);
+        }
+        let (_, opened) = self.opened(&view, environment, secret.id, newest, Purpose::Comparison.clearance(&newest.seal)).await?;
+        let holding = Holding { environment, path: &to, kind, structured: newest.seal.structured };
+        let checked = self.held(&view, &holding, opened.expose());
+        Ok(checked.map(|checked| Box::new(Held { value_id, checked: *checked })))
+    }
+
+    /// A stored version as this node has it: for changes that start from an existing value. Nobody is shown anything of it, and the
+    /// caller's right is checked first, so that a refusal tells nothing. A node on which there is nothing to start from may be
+    /// behind: it catches up once before it says so.
+    async fn stored(
+        &self,
+        caller: &Caller,
+        environment: &EnvironmentName,
+        path: &SecretPath,
+        start: (Capability, Start),
+    ) -> Result<(Version, Sealed, SecretBytes), Rejection> {
+        let mut view = self.view();
+        let mut found = version_in(&view, caller, environment, path, start);
+        if found.is_err() {
+            view = self.catch_up(caller).await;
+            found = version_in(&view, caller, environment, path, start);
+        }
+        let (secret, version) = found?;
+        let (sealed, opened) =
+            self.opened(&view, environment, secret, &version, Purpose::Rewrite.clearance(&version.seal)).await?;
+        Ok((version, sealed, opened))
+    }
+
+    /// A stored version, sealed and opened.
+    pub async fn opened(
+        &self,
+        view: &View,
+        environment: &EnvironmentName,
+        secret: SecretId,
+        version: &Version,
+        clearance: Clearance<'_>,
+    ) -> Result<(Sealed, SecretBytes), Rejection> {
+        let values = self.values.clone();
+        let (home, key) = (environment.clone(), (secret, version.number));
+        let payload = raft::offload(move || values.find(&home, key)).await;
+        let io_error = match &payload {
+            Ok(Err(error @ MaterializedError::Io { .. })) => Some(error.to_string()),
+            _ => None,
+        };
+        let found = payload.ok().and_then(Result::ok).flatten();
+        let about = &view.state.environment(environment)?.about;
+        let opened = found.as_ref().map(|payload| self.sealing.open(about, clearance, payload));
+        let (payload, opened) = match (found, opened) {
+            (Some(payload), Some(Ok(opened))) => (payload, opened),
+            (_, Some(Err(error))) if !error.is_damage() => return Err(sealing(error)),
+            (None, _) if !self.view().state.holds_value(environment, secret, version.number) => {
+                return Err(Rejection::not_found("value of", format!("{environment} v{}", version.number)));
+            }
+            _ => {
+                // A full disk is not reported as damage, but another member can still provide the value.
+                let fetched = if let Some(error) = io_error {
+                    self.mending.fetch_quietly(environment, key, &version.seal).await.map_err(|_| error)
+                } else {
+                    let why = format!("secret {} v{} of {environment} cannot be decrypted", secret.0, version.number);
+                    self.mending.fetch(environment, key, &version.seal, why).await.map_err(|lost| lost.to_string())
+                };
+                let payload = fetched.map_err(Rejection::NodeFault)?;
+                let opened = self.sealing.open(about, clearance, &payload).map_err(sealing)?;
+                (payload, opened)
+            }
+        };
+        let sealed = self.sealing.as_stored(&version.seal, &payload).map_err(sealing)?;
+        Ok((Sealed { reuse: version.reuse.clone().with_origin(None), ..sealed }, opened))
+    }
+
+    /// Seals a plaintext for an environment, with what the rules for values say of it.
+    pub(crate) fn seal_checked(
+        &self,
+        view: &View,
+        about: &EnvironmentAbout,
+        holding: &Holding<'_>,
+        plaintext: &[u8],
+    ) -> Result<Sealed, Rejection> {
+        let mut sealed = self.sealing.seal(about, plaintext, holding.structured).map_err(sealing)?;
+        sealed.checked = self.held(view, holding, plaintext);
+        Ok(sealed)
+    }
+
+    /// A plaintext held against the rules that this node knows.
+    pub(crate) fn held(&self, view: &View, holding: &Holding<'_>, plaintext: &[u8]) -> Option<Box<Checked>> {
+        let Holding { environment, path, kind, structured } = *holding;
+        self.rules.check(&view.state.guard().rules, &Candidate { environment, path, kind, plaintext, structured })
+    }
+}
+
+/// Whoever patches need not read: how long the other fields are is not told.
+fn without_length(rejection: Rejection) -> Rejection {
+    let most = limits::VALUE_BYTES_MAX;
+    match rejection {
+        Rejection::Limit(_) => Rejection::Limit(format!("with these fields the value has more than {most} bytes")),
+        other => other,
+    }
+}
+
+/// Where a value comes to stand, for the rules that are about it.
+pub(crate) struct Holding<'a> {
+    pub(crate) environment: &'a EnvironmentName,
+    pub(crate) path: &'a SecretPath,
+    pub(crate) kind: SecretType,
+    pub(crate) structured: bool,
+}
+
+/// The type of what stands there, as this node knows it.
+pub(crate) fn kind_of(view: &View, environment: &EnvironmentName, path: &SecretPath) -> SecretType {
+    let home = view.state.environment(environment).ok();
+    home.and_then(|home| home.secrets.get(path)).map_or(SecretType::default(), |secret| secret.about.kind)
+}
+
+/// From which version a change starts.
+#[derive(Clone, Copy)]
+enum Start {
+    /// The newest, which must be the expected one where one is expected.
+    Newest { expected: Option<u64> },
+    /// This one.
+    Version(u64),
+}
+
+fn version_in(
+    view: &View,
+    caller: &Caller,
+    environment: &EnvironmentName,
+    path: &SecretPath,
+    (needed, start): (Capability, Start),
+) -> Result<(node_domain::ids::SecretId, Version), Rejection> {
+    let state = &view.state;
+    let token = caller.token(view)?;
+    let asking = caller.asking(view, token);
+    state.authorize(&asking, needed, Some(environment), path.clone())?;
+    state.keys().check_open(environment)?;
+    let secret = state.environment(environment)?.secret(path)?;
+    let version = match start {
+        Start::Newest { expected: Some(expected) } if expected != secret.newest => {
+            return Err(Rejection::conflict(path, secret.newest, expected));
+        }
+        Start::Newest { .. } => secret.readable(None)?,
+        Start::Version(number) => secret.readable(Some(number))?,
+    };
+    Ok((secret.id, version.clone()))
+}
+
+/// A value that cannot be sealed or opened is a fault of this node or of its disk; the caller learns that much.
+pub fn sealing(error: SealingError) -> Rejection {
+    if let SealingError::Sealed { environment } = &error {
+        let hint = format!(": run holdfast env unseal {environment}");
+        return Rejection::Sealed { what: format!("environment {environment}"), hint };
+    }
+    drop(Refused::fault("encrypt or decrypt a value", &error));
+    Rejection::NodeFault(error.to_string())
+}

@@ -1,0 +1,178 @@
+//! Directories (LDAP) of other people: a password that somebody shows is tried there.
+
+use super::queue::{Busy, OVERLOAD_PAUSE, Unchecked, Waiter};
+use super::rate_limit::Tries;
+use node_adapters::ldap::{Directory, Person};
+use node_adapters::{Fault, Login};
+use node_domain::Rejection;
+use node_domain::ids::IdentityName;
+use node_domain::limits;
+use serde_json::{Map, Value};
+use std::time::Duration;
+
+/// Setting of a mount: case counts in names of people and groups.
+pub const CASE: &str = "case_sensitive_names";
+/// Setting of a user's entry: the groups that the mount itself lists for them, separated by commas.
+pub const OWN_GROUPS: &str = "groups";
+/// What finds people where clients of Vault say nothing else, or an empty text.
+pub const PEOPLE_FILTER: &str = "({{.UserAttr}}={{.Username}})";
+/// The role that everybody has whom a directory knows, behind how the names of all its roles begin.
+pub const EVERYBODY: &str = "people";
+/// Digits of a hash behind a name that was cut.
+const DIGITS: usize = 12;
+
+/// How many passwords may be tried.
+pub(crate) struct Directories(Tries);
+
+impl Directories {
+    pub(crate) fn new() -> Directories {
+        Directories(Tries::new("too many LDAP logins have failed"))
+    }
+
+    /// Whom the directory of a mount knows by this name and password.
+    ///
+    /// # Errors
+    /// When too many are tried, or the directory cannot be asked.
+    pub(crate) async fn ask(
+        &self,
+        (mount, directory): (&str, Directory),
+        (name, password): (&str, &str),
+        waiter: Waiter,
+    ) -> Result<Result<Option<Person>, Fault>, Unchecked> {
+        let turn = self.0.take(mount, waiter, Some((name, password))).await?;
+        // The authorities of the machine may be read for it.
+        let ready = raft::offload(move || (directory.ways(), directory)).await;
+        let (ways, directory) = ready.map_err(|error| Rejection::NodeFault(error.to_string()))?;
+        let found = match ways {
+            Ok(ways) => directory.ask(&ways, name, password).await,
+            Err(fault) => Err(fault),
+        };
+        match &found {
+            Ok(Some(_)) => self.0.let_in(&turn),
+            Err(fault) if Directory::is_busy(fault) => {
+                tokio::time::sleep(OVERLOAD_PAUSE).await;
+                self.0.refund(&turn);
+                return Err(Busy::report(mount, &fault.to_string()).into());
+            }
+            _ => {}
+        }
+        Ok(found)
+    }
+}
+
+/// The directory that these settings of Vault mean. They have all names, each with a value of its kind. `password` is that of `binddn`.
+pub fn directory(settings: &Map<String, Value>, password: Option<String>) -> Directory {
+    let text = |name: &str| settings.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
+    let is = |name: &str| settings.get(name).and_then(Value::as_bool).unwrap_or(false);
+    let number = |name: &str| settings.get(name).and_then(Value::as_u64).unwrap_or(0);
+    Directory {
+        url: text("url"),
+        starttls: is("starttls"),
+        ca_pem: Some(text("certificate")).filter(|pem| !pem.is_empty()),
+        requires_tls13: text("tls_min_version") == "tls13",
+        finder: Login { user: text("binddn"), password: password.unwrap_or_default().into_bytes().into() },
+        is_searched: is("discoverdn"),
+        people: text("userdn"),
+        attribute: text("userattr"),
+        people_filter: Some(text("userfilter")).filter(|text| !text.is_empty()).unwrap_or_else(|| PEOPLE_FILTER.to_owned()),
+        domain: text("upndomain"),
+        groups: text("groupdn"),
+        groups_filter: text("groupfilter"),
+        groups_attribute: text("groupattr"),
+        are_groups_open: is("anonymous_group_search"),
+        has_token_groups: is("use_token_groups"),
+        follows_aliases: text("dereference_aliases"),
+        page: u32::try_from(number("max_page_size")).unwrap_or(u32::MAX),
+        patience: ["connection_timeout", "request_timeout"].map(|name| Duration::from_secs(number(name))),
+    }
+}
+
+/// The name as a mount for a directory compares it. Servers take some names with spaces around them for the same.
+pub fn compared(name: &str, has_case: bool) -> String {
+    if has_case { name.trim().to_owned() } else { name.trim().to_lowercase() }
+}
+
+/// The role in Holdfast that is about a group or a person. `start` is how the names of such roles begin: `ldap.groups.`
+///
+/// Directories allow more in a name than Holdfast, and longer names. Such a name is cut, and a hash of all of it follows. That holds for names that
+/// end as if they were cut, too: otherwise a group could be called so to be taken for another one.
+pub fn role_name(start: &str, name: &str) -> Option<IdentityName> {
+    let room = limits::IDENTITY_NAME_BYTES_MAX.checked_sub(start.len())?;
+    let is_legal = |sign: char| sign.is_ascii_alphanumeric() || "-_.@".contains(sign);
+    let end = name.rsplit_once('-').map_or("", |(_, end)| end);
+    let is_like_cut = end.len() == DIGITS && end.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if !name.is_empty() && name.len() <= room && name.chars().all(is_legal) && !is_like_cut {
+        return IdentityName::parse(&format!("{start}{name}")).ok();
+    }
+    let kept = name.chars().map(|sign| if is_legal(sign) { sign } else { '-' }).take(room.checked_sub(DIGITS + 1)?);
+    let hash = blake3::hash(name.as_bytes()).to_hex();
+    IdentityName::parse(&format!("{start}{}-{}", kept.collect::<String>(), &hash[..DIGITS])).ok()
+}
+
+/// The roles that may be about somebody and his groups. `start` is how the names of all roles of his mount begin.
+pub(crate) fn roles_of(start: &str, name: &str, groups: &[String]) -> Vec<IdentityName> {
+    let of_groups = groups.iter().filter_map(|group| role_name(&format!("{start}groups."), group));
+    of_groups.chain(role_name(&format!("{start}users."), name)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::authn::queue::waiter_at;
+
+    #[test]
+    fn every_group_has_a_role_of_its_own() {
+        let role = |name: &str| role_name("ldap.groups.", name).unwrap().to_string();
+        assert_eq!(role("vault-users"), "ldap.groups.vault-users");
+        let admins = role("domain admins");
+        assert!(admins.starts_with("ldap.groups.domain-admins-") && admins != role("domain-admins"), "{admins}");
+        assert_ne!(
+            role(admins.strip_prefix("ldap.groups.").unwrap()),
+            admins,
+            "nobody takes the name of another by writing it down"
+        );
+        let long = |end: &str| role(&format!("{}{end}", "x".repeat(60)));
+        assert!(long("a") != long("b") && long("a").len() == limits::IDENTITY_NAME_BYTES_MAX);
+        assert!(role_name(&"p".repeat(30), "ops").is_some() && role_name(&"p".repeat(30), "domain admins").is_none());
+        assert_eq!(roles_of("ldap.", "ana", &["ops".to_owned()]).len(), 2);
+    }
+
+    #[test]
+    fn an_empty_filter_for_people_is_the_usual_one() {
+        let settings = Map::from_iter([("userfilter".to_owned(), "".into())]);
+        assert_eq!(directory(&settings, None).people_filter, PEOPLE_FILTER);
+    }
+
+    /// A directory that nobody is asked for an empty password.
+    fn of_nobody() -> Directory {
+        directory(&Map::from_iter([("url".to_owned(), "ldap://127.0.0.1:9".into())]), None)
+    }
+
+    #[tokio::test]
+    async fn a_stranger_has_few_passwords_tried() {
+        let directories = Directories::new();
+        let from = waiter_at(Some("192.0.2.1".parse().unwrap()));
+        let tried = async |name: &str| {
+            let mut tries = 0;
+            while directories.ask(("ldap.", of_nobody()), (name, ""), from).await.is_ok() {
+                tries += 1;
+            }
+            tries
+        };
+        assert_eq!([tried("ana").await, tried("bo").await, tried("eve").await], [25, 25, 0]);
+        assert!(
+            directories.ask(("ldap.", of_nobody()), ("ana", ""), waiter_at(Some("192.0.2.2".parse().unwrap()))).await.is_ok()
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_directory_that_does_not_answer_holds_up_no_other() {
+        let directories = Directories::new();
+        let mut all = Vec::new();
+        while let Ok(turn) = directories.0.take("away.", waiter_at(None), None).await {
+            all.push(turn);
+        }
+        assert!(directories.ask(("away.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_err());
+        assert!(directories.ask(("ldap.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_ok());
+    }
+}

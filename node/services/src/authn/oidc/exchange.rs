@@ -1,0 +1,261 @@
+//! Exchanges an authorization code for tokens, and asks the provider's userinfo for the claims that they lack.
+
+use super::{Hash, METHOD, METHODS, PLACES, verifier, written_form};
+use crate::authn::jwt::claim;
+use crate::authn::key_sets::{KeySets, check_address};
+use crate::authn::providers::{NoAnswer, TIMEOUT};
+use crate::authn::queue::{Busy, Unchecked, Waiter};
+use crate::authn::rate_limit::{Tries, Turn};
+use serde_json::{Map, Value};
+use std::net::IpAddr;
+use tokio::time::Instant;
+use url::form_urlencoded;
+use zeroize::Zeroizing;
+
+/// As whom the issuer knows this cluster.
+pub struct Client {
+    /// What is kept of the issuer ([`places`]).
+    pub(crate) places: Map<String, Value>,
+    /// The only CAs that are trusted for those places. Empty: those of the node.
+    pub(crate) ca_pem: String,
+    pub id: String,
+    pub secret: Zeroizing<String>,
+}
+
+impl Client {
+    fn place(&self, name: &str) -> &str {
+        self.places.get(name).and_then(Value::as_str).unwrap_or_default()
+    }
+}
+
+/// A code, and what shows that this login has asked for it.
+pub struct Code {
+    text: Zeroizing<String>,
+    verifier: Zeroizing<String>,
+    redirect: String,
+}
+
+impl Code {
+    /// The code with which somebody comes back to this address, for the login of this state.
+    pub fn new(text: String, redirect: String, state: &str, hash: Hash<'_>) -> Code {
+        Code { text: Zeroizing::new(text), verifier: verifier(state, hash), redirect }
+    }
+}
+
+/// What an issuer gives for a code.
+pub(crate) struct Traded {
+    /// The signed token that says who somebody is.
+    pub(crate) jwt: Zeroizing<String>,
+    /// By which the issuer tells more of him.
+    access: Zeroizing<String>,
+    /// Held until the login has returned its try, or concurrent valid logins would use all tries up.
+    _turn: Option<Box<Turn>>,
+}
+
+/// A provider's answer to an authorization code.
+pub(crate) enum Exchange {
+    Tokens(Traded),
+    /// Why it gave none, in words for the user.
+    Refused(String),
+    /// As `Refused`, because of Holdfast's own credential.
+    ClientRejected(String),
+}
+
+/// How many codes may be tried.
+pub(crate) struct Browsers(Tries);
+
+impl Browsers {
+    pub(crate) fn new() -> Browsers {
+        Browsers(Tries::new("too many OIDC logins have failed"))
+    }
+
+    /// What the issuer gives for a code.
+    ///
+    /// # Errors
+    /// When too many are tried. Inside: when the issuer does not answer.
+    pub(crate) async fn trade(
+        &self,
+        sets: &KeySets,
+        client: &Client,
+        code: &Code,
+        waiter: Waiter,
+    ) -> Result<Result<Exchange, String>, Unchecked> {
+        let turn = self.0.take(client.place(PLACES[1]), waiter, None).await?;
+        match traded(sets, client, code, waiter.finish_by).await {
+            Ok(Exchange::Tokens(tokens)) => Ok(Ok(Exchange::Tokens(Traded { _turn: Some(Box::new(turn)), ..tokens }))),
+            Ok(refusal) => Ok(Ok(refusal)),
+            Err(NoAnswer::Failed(cause)) => Ok(Err(cause)),
+            Err(overload) => {
+                self.0.refund(&turn);
+                Err(Busy::report(client.place(PLACES[1]), &overload.to_string()).into())
+            }
+        }
+    }
+
+    /// Somebody from there has come in by a code, so it does not count. An issuer may know people whom no role lets in.
+    pub(crate) fn let_in(&self, from: Option<IpAddr>) {
+        self.0.give_back(from);
+    }
+}
+
+async fn traded(sets: &KeySets, client: &Client, code: &Code, deadline: Instant) -> Result<Exchange, NoAnswer> {
+    let (place, is_posted) = (client.place(PLACES[1]), client.place(METHOD) == METHODS[1]);
+    check_address(place).map_err(NoAnswer::Failed)?;
+    let mut form = vec![
+        ("grant_type", "authorization_code"),
+        ("code", code.text.as_str()),
+        ("redirect_uri", code.redirect.as_str()),
+        ("code_verifier", code.verifier.as_str()),
+    ];
+    if is_posted {
+        form.extend([("client_id", client.id.as_str()), ("client_secret", client.secret.as_str())]);
+    }
+    let form = written_form(&form);
+    // In this header, too, both are written as in a form (RFC 6749).
+    let written = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+    let answer = sets.providers.send((place, client.ca_pem.as_str()), deadline, |http| {
+        let asked =
+            http.post(place).header("content-type", "application/x-www-form-urlencoded").header("accept", "application/json");
+        let asked = asked.body(form.clone());
+        if is_posted { asked } else { asked.basic_auth(written(&client.id), Some(written(&client.secret))) }
+    });
+    let answer = answer.await?;
+    let is_refused = answer.status.is_client_error();
+    let bytes = if is_refused { answer.body.as_slice() } else { answer.success()? };
+    let told: Map<String, Value> = serde_json::from_slice(bytes).unwrap_or_default();
+    let text = |name: &str| told.get(name).and_then(Value::as_str).unwrap_or_default();
+    if is_refused {
+        let why: String = text("error").chars().filter(char::is_ascii_graphic).take(64).collect();
+        return Ok(match why.as_str() {
+            "invalid_grant" => Exchange::Refused("the identity provider rejected the authorization code".to_owned()),
+            "invalid_client" | "unauthorized_client" => Exchange::ClientRejected(format!(
+                "the identity provider rejected Holdfast's client id or secret ({why}), so an administrator must update oidc_client_secret"
+            )),
+            _ => Exchange::Refused(format!("the identity provider refused to exchange the authorization code: {why:?}")),
+        });
+    }
+    let jwt = Zeroizing::new(text("id_token").to_owned());
+    if jwt.is_empty() {
+        return Ok(Exchange::Refused("the identity provider returned no id_token".to_owned()));
+    }
+    Ok(Exchange::Tokens(Traded { jwt, access: Zeroizing::new(text("access_token").to_owned()), _turn: None }))
+}
+
+/// Adds to the claims what the issuer tells of somebody besides, if some of these are missing. What it has signed stays as it is.
+/// Returns `false` if its userinfo was needed and could not be used.
+pub(crate) async fn complete(
+    sets: &KeySets,
+    client: &Client,
+    traded: &Traded,
+    claims: &mut Map<String, Value>,
+    wanted: &[&str],
+) -> bool {
+    let place = client.place(PLACES[2]);
+    if place.is_empty() || traded.access.is_empty() || wanted.iter().all(|name| claim(claims, name).is_some()) {
+        return true;
+    }
+    match told_besides(sets, (place, &client.ca_pem), &traded.access).await {
+        // It may be about somebody else, whose token was put in place of this one.
+        Ok(mut more) if more.get("sub") == claims.get("sub") => {
+            let emails = [&more, &*claims].map(|source| source.get("email").and_then(Value::as_str).map(str::to_lowercase));
+            if matches!(&emails, [Some(fetched), Some(signed)] if fetched != signed) {
+                // It is about another address.
+                more.remove("email_verified");
+            }
+            for (name, value) in more {
+                claims.entry(name).or_insert(value);
+            }
+            return true;
+        }
+        Ok(_) => tracing::warn!("the identity provider's userinfo is about a different subject than the ID token"),
+        Err(cause) => tracing::warn!(%cause, "the identity provider's userinfo could not be fetched"),
+    }
+    false
+}
+
+async fn told_besides(sets: &KeySets, (place, ca_pem): (&str, &str), access: &str) -> Result<Map<String, Value>, NoAnswer> {
+    check_address(place).map_err(NoAnswer::Failed)?;
+    let answer = sets
+        .providers
+        .send_idempotent((place, ca_pem), Instant::now() + TIMEOUT, |http| http.get(place).bearer_auth(access))
+        .await?;
+    serde_json::from_slice(answer.success()?).map_err(|_| NoAnswer::Failed("its response is not valid JSON".to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::authn::queue::waiter_at;
+    use crate::outgoing::Outgoing;
+    use base64::Engine as _;
+    use serde_json::json;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    /// An issuer that answers each request with the next of these, and what it was asked.
+    async fn issuer(answers: Vec<(u16, Value)>) -> (String, tokio::task::JoinHandle<Vec<String>>) {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        let asked = tokio::spawn(async move {
+            let mut asked = Vec::new();
+            for (status, told) in answers {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut read = Vec::new();
+                // The form ends with what proves that the code is ours.
+                let is_whole =
+                    |read: &[u8]| (read.starts_with(b"GET") && read.ends_with(b"\r\n\r\n")) || read.ends_with(b"code_verifier=v");
+                while !is_whole(&read) {
+                    read.push(stream.read_u8().await.unwrap());
+                }
+                asked.push(String::from_utf8(read).unwrap());
+                let told = told.to_string();
+                let head = format!("HTTP/1.1 {status} x\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", told.len());
+                stream.write_all(format!("{head}{told}").as_bytes()).await.unwrap();
+            }
+            asked
+        });
+        (url, asked)
+    }
+
+    #[tokio::test]
+    async fn a_code_is_traded_for_a_token_and_what_that_lacks_is_asked_for() {
+        let given = json!({ "id_token": "x.y.z", "access_token": "more" });
+        let answers = vec![
+            (429, json!({})),
+            (400, json!({ "error": "invalid_grant" })),
+            (401, json!({ "error": "invalid_client" })),
+            (200, given),
+            (200, json!({ "sub": "ana", "email": "ana@example.org", "name": "another" })),
+            (200, json!({ "sub": "eve", "groups": ["admins"] })),
+            (200, json!({ "sub": "ana", "email": "other@example.org", "email_verified": true })),
+            (200, json!({ "sub": "ana", "email": "Ana@example.org", "email_verified": false })),
+        ];
+        let (url, asked) = issuer(answers).await;
+        let places = PLACES.map(|name| (name.to_owned(), Value::from(url.as_str()))).into_iter().collect();
+        let client = Client { places, ca_pem: String::new(), id: "hold fast".into(), secret: Zeroizing::new("s3:cret".into()) };
+        let text = |text: &str| Zeroizing::new(text.to_owned());
+        let code = Code { text: text("c&d"), verifier: text("v"), redirect: "http://localhost/".into() };
+        let (sets, browsers) = (KeySets::new(Outgoing::default()), Browsers::new());
+        assert!(matches!(browsers.trade(&sets, &client, &code, waiter_at(None)).await, Err(Unchecked::Busy)));
+        let trade = async || browsers.trade(&sets, &client, &code, waiter_at(None)).await.unwrap().unwrap();
+        assert!(matches!(trade().await, Exchange::Refused(why) if why.contains("authorization code")), "it was traded before");
+        assert!(matches!(trade().await, Exchange::ClientRejected(why) if why.contains("invalid_client")));
+        let Exchange::Tokens(traded) = trade().await else { panic!("the fourth answer has tokens") };
+        assert_eq!(*traded.jwt, "x.y.z");
+
+        let mut claims = json!({ "sub": "ana", "name": "Ana" }).as_object().unwrap().clone();
+        complete(&sets, &client, &traded, &mut claims, &["sub", "name"]).await;
+        assert_eq!(claims.len(), 2, "nothing is missing, so nobody is asked");
+        complete(&sets, &client, &traded, &mut claims, &["email"]).await;
+        assert_eq!(Value::Object(claims.clone()), json!({ "sub": "ana", "name": "Ana", "email": "ana@example.org" }));
+        assert!(!complete(&sets, &client, &traded, &mut claims, &["groups"]).await);
+        assert!(!claims.contains_key("groups"), "they are those of somebody else");
+        for verified in [None, Some(false)] {
+            complete(&sets, &client, &traded, &mut claims, &["email_verified"]).await;
+            assert_eq!(claims.get("email_verified").and_then(Value::as_bool), verified);
+        }
+        let asked = asked.await.unwrap();
+        let basic = base64::engine::general_purpose::STANDARD.encode("hold+fast:s3%3Acret");
+        assert!(asked[0].to_lowercase().contains(&format!("authorization: basic {basic}").to_lowercase()), "{}", asked[0]);
+        assert!(asked[0].contains("code=c%26d") && !asked[0].contains("client_secret"), "{}", asked[0]);
+    }
+}

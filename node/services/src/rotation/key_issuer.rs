@@ -1,0 +1,89 @@
+//! The way to a target that issues keys, and where a secret's value holds such a key.
+
+use super::access_key;
+use super::credential::{Credential, Renewed};
+use super::target::{admin_value, tls};
+use crate::outgoing::Outgoing;
+use node_adapters::{Key, KeyIssuer, Login, Webhooks};
+use node_core::clock::Clock;
+use node_core::engine::{Engine, View};
+use node_domain::ids::EnvironmentName;
+use node_domain::rotation::{Connection, SystemKind};
+use std::sync::Arc;
+use storage_crypto::secret_bytes::SecretBytes;
+use zeroize::Zeroizing;
+
+/// A value with this field gets the id of a webhook's key there.
+const KEY_ID: &str = "key_id";
+
+/// The issuer behind a connection, by the current value of its admin secret.
+pub(super) async fn reach_issuer(
+    engine: &Engine,
+    view: &View,
+    (environment, connection): (&EnvironmentName, &Connection),
+    outgoing: &Outgoing,
+    clock: &Arc<dyn Clock>,
+) -> Result<Box<dyn KeyIssuer>, String> {
+    let (_, admin) = admin_value(engine, view, environment, connection).await?;
+    connect(connection, &admin, outgoing, clock)
+}
+
+/// The same by a value that the caller has read.
+///
+/// # Errors
+/// When the value is no credential for this kind of connection, or the node's settings for outgoing calls cannot be used.
+pub(crate) fn connect_issuer(
+    connection: &Connection,
+    admin: Option<(SecretBytes, bool)>,
+    outgoing: &Outgoing,
+    clock: &Arc<dyn Clock>,
+) -> Result<Box<dyn KeyIssuer>, String> {
+    let (plaintext, structured) = admin.ok_or("it has no admin secret")?;
+    connect(connection, &Credential::read(plaintext, structured)?, outgoing, clock)
+}
+
+fn connect(
+    connection: &Connection,
+    admin: &Credential,
+    outgoing: &Outgoing,
+    clock: &Arc<dyn Clock>,
+) -> Result<Box<dyn KeyIssuer>, String> {
+    let clock = clock.clone();
+    let webhooks = Webhooks { http: outgoing.builder()?, now_ms: Arc::new(move || clock.now().as_ms()) };
+    let is_aws = connection.kind == SystemKind::AwsIam;
+    let needed = if is_aws { "the fields access_key_id and secret_access_key" } else { "a password to sign requests with" };
+    let key = key_in(connection.kind, admin).ok_or_else(|| format!("the connection's admin secret needs {needed}"))?;
+    let (login, tls) = (Login { user: key.id, password: key.secret }, tls(connection));
+    let connected = if is_aws {
+        node_adapters::connect_aws_iam(&connection.address, &tls, &login, webhooks)
+    } else {
+        node_adapters::connect_key_webhook(&connection.address, tls, login, webhooks)
+    };
+    connected.map_err(|fault| fault.to_string())
+}
+
+/// The key in a value, if it has one.
+pub(super) fn key_in(kind: SystemKind, value: &Credential) -> Option<Key> {
+    let key =
+        if kind == SystemKind::AwsIam { access_key::find(value)? } else { Key { id: String::new(), secret: value.password()? } };
+    (!key.secret.is_empty()).then_some(key)
+}
+
+/// The value with another key, and its other fields as they are. `is_key`: the target has recognized what [`key_in`] finds in it.
+///
+/// # Errors
+/// When it has no clear place for one.
+pub(super) fn with_key(kind: SystemKind, (value, is_key): (&Credential, bool), key: &Key) -> Result<Renewed, String> {
+    if kind == SystemKind::AwsIam {
+        return access_key::replace(value, key);
+    }
+    // A key may be a URL or have several lines, which a password never does.
+    if is_key && matches!(value, Credential::Text(text) if value.password().as_ref() == Some(text)) {
+        return Ok((Zeroizing::new(key.secret.expose().to_vec()), false));
+    }
+    let (bytes, structured) = value.with_password(None, &key.secret)?;
+    if value.field(KEY_ID).is_none() {
+        return Ok((bytes, structured));
+    }
+    Credential::read(bytes.to_vec().into(), structured)?.with_fields(&[(KEY_ID, key.id.as_str())])
+}

@@ -1,0 +1,221 @@
+//! Whose password a value may have changed in an outside system: that of a user whom its schedule names, or as whom it logs in itself.
+//! Otherwise whoever writes a secret would become any user there, its administrator too.
+
+use super::credential::Credential;
+use node_adapters::{Fault, Login, Outside};
+use node_domain::rotation::{self, Account};
+use storage_crypto::secret_bytes::SecretBytes;
+
+/// What the name of a second user ends with where nobody says it.
+pub(super) const SECOND: &str = "_next";
+/// Tried where the current value has no password that any system could have.
+const NO_PASSWORD: &str = "no password";
+/// What to do about a value that changes nobody's password.
+const REMEDY: &str = "or name its users in the schedule";
+
+/// Whether the schedule itself says whose password changes.
+pub(super) fn is_named(named: &rotation::Outside, account: &Account) -> bool {
+    names(named, &account.user) && (account.other.is_empty() || names(named, &account.other))
+}
+
+fn names(named: &rotation::Outside, user: &str) -> bool {
+    let is_made_of_first = || named.second_user.is_empty() && user.strip_suffix(SECOND) == Some(named.user.as_str());
+    !user.is_empty() && (user == named.second_user || user == named.user || (!named.user.is_empty() && is_made_of_first()))
+}
+
+/// Refuses users of whom neither the schedule nor the outside system says that they are those of the secret. The refusal names nobody: more
+/// people see why a secret does not change than may read it.
+pub(super) async fn check(
+    outside: &dyn Outside,
+    named: &rotation::Outside,
+    account: &Account,
+    current: &Credential,
+) -> Result<(), String> {
+    // Of two users the value is about the one that has had its turn.
+    let is_alone = account.other.is_empty();
+    let own = if is_alone { &account.user } else { &account.other };
+    if !names(named, own) {
+        let password =
+            current.password().ok_or_else(|| format!("the secret's value has no password: write one that logs in, {REMEDY}"))?;
+        if !outside.asks_password(own).await.map_err(|fault| fault.to_string())? {
+            return Err(format!("the server lets this node log in without a password: make it require one, {REMEDY}"));
+        }
+        let login = Login { user: own.clone(), password };
+        if !outside.test(&login).await.map_err(|fault| fault.to_string())? {
+            return Err(format!("logging in with the secret's value fails: write one that works, {REMEDY}"));
+        }
+    }
+    // The other one is called like it, and may be somebody else all the same.
+    let is_guessed = !is_alone && !names(named, &account.user);
+    if is_guessed && outside.takes_turns(&account.user, own).await.map_err(|fault| fault.to_string())? == Some(false) {
+        return Err(format!("the second of its two users already existed: disable logins for that user, {REMEDY}"));
+    }
+    Ok(())
+}
+
+/// Whether an earlier value shows that the users are those of the secret, though the current one does not log in: the outside system has come
+/// back from a backup. `is_drawn`: Holdfast has drawn that value, so that it logs in only where Holdfast has set it.
+///
+/// # Errors
+/// When the system does not say.
+pub(super) async fn is_shown_by(
+    (earlier, is_drawn): (&Credential, bool),
+    outside: &dyn Outside,
+    account: &Account,
+) -> Result<bool, Fault> {
+    let Account { user: next, other, .. } = account;
+    let is_alone = other.is_empty();
+    let user = earlier.user().filter(|_| !is_alone).unwrap_or_else(|| next.clone());
+    // Anybody can write a value that names the next user.
+    let may_show = is_alone || user == *other || (is_drawn && user == *next);
+    let Some(password) = earlier.password().filter(|_| may_show) else { return Ok(false) };
+    let is_next = user == *next;
+    if !outside.asks_password(&user).await? || !outside.test(&Login { user, password }).await? {
+        return Ok(false);
+    }
+    Ok(is_next || outside.takes_turns(next, other).await? != Some(false))
+}
+
+/// Refuses to change the only user's password where the system does not say whether a login works: readers would be shut out by the change until
+/// people had mended that. Whether the current value logs in makes no difference.
+pub(super) async fn check_judged(outside: &dyn Outside, account: &Account, current: &Credential) -> Result<(), String> {
+    let is_text = |password: &SecretBytes| {
+        std::str::from_utf8(password.expose()).is_ok_and(|text| !text.is_empty() && !text.contains('\0'))
+    };
+    let password = current.password().filter(is_text).unwrap_or_else(|| NO_PASSWORD.to_owned().into());
+    outside.test(&Login { user: account.user.clone(), password }).await.map(drop).map_err(|fault| fault.to_string())
+}
+
+/// Refuses to change or end the administrator's login for another secret than his own. That one would go on saying the old password, and Holdfast
+/// would not get in any more.
+pub(super) fn check_spared(account: &Account, administrator: &Credential) -> Result<(), String> {
+    let is_one_of_them = |user: &String| !user.is_empty() && [&account.user, &account.other].contains(&user);
+    match administrator.user().filter(is_one_of_them) {
+        Some(_) => Err("Holdfast itself logs in to the server as this secret's user: give the secret its own user".to_owned()),
+        None => Ok(()),
+    }
+}
+
+/// Whose password the current value is: that of a user of this rotation. Whom else a value names since then is none of its business.
+pub(super) fn user_of(account: &Account, current: &Credential) -> Option<String> {
+    // One user is the same, whatever the value calls it.
+    let named = if account.other.is_empty() { None } else { current.user() };
+    let user = named.unwrap_or_else(|| account.user.clone());
+    [&account.user, &account.other].contains(&&user).then_some(user)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_adapters::fake::{Trouble, Twin};
+    use node_domain::ids::ConnectionName;
+    use prost::Message as _;
+
+    fn account(user: &str, other: &str) -> Account {
+        Account { connection: ConnectionName::parse("orders-db").unwrap(), user: user.into(), other: other.into() }
+    }
+
+    fn schedule(user: &str, second_user: &str) -> rotation::Outside {
+        let connection = ConnectionName::parse("orders-db").unwrap();
+        rotation::Outside { connection, user: user.into(), second_user: second_user.into() }
+    }
+
+    fn value(user: &str, password: &str) -> Credential {
+        let json = [("username", user), ("password", password)].map(|(name, text)| (name.to_owned(), format!("{text:?}")));
+        Credential::read(proto::v1::Fields { json: json.into() }.encode_to_vec().into(), true).unwrap()
+    }
+
+    fn administered(users: &[&str]) -> (Twin, Box<dyn Outside>) {
+        let twin = Twin::new("admin", "of the admin");
+        users.iter().for_each(|user| twin.add(user, &format!("of {user}")));
+        let outside = twin.connect(Login { user: "admin".into(), password: "of the admin".to_owned().into() });
+        (twin, outside)
+    }
+
+    #[test]
+    fn a_schedule_vouches_for_the_users_that_it_names_and_for_no_others() {
+        let (one, two) = (account("app", ""), account("app", "app_next"));
+        assert!(is_named(&schedule("app", ""), &one) && is_named(&schedule("app", ""), &two));
+        assert!(is_named(&schedule("app", "blue"), &account("blue", "app")));
+        for (named, account) in [
+            (schedule("", ""), one),
+            (schedule("", ""), account("_next", "")),
+            (schedule("app", "blue"), two),
+            (schedule("app", ""), account("app", "admin")),
+        ] {
+            assert!(!is_named(&named, &account), "{named:?} {account:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn whoever_writes_a_value_becomes_nobody_whose_password_he_does_not_know() {
+        let (twin, outside) = administered(&["app"]);
+        let by_value = schedule("", "");
+        assert_eq!(check(&*outside, &by_value, &account("app", ""), &value("app", "of app")).await, Ok(()));
+        for (user, password) in [("admin", "guessed"), ("app", ""), ("nobody", "x")] {
+            let refused = check(&*outside, &by_value, &account(user, ""), &value(user, password)).await;
+            assert!(refused.as_ref().is_err_and(|why| !why.contains("admin")), "{user}: {refused:?}");
+        }
+        // With two users, the next one would get the rights of whomever the value names.
+        let named = schedule("app", "");
+        assert!(check(&*outside, &named, &account("app", "admin"), &value("admin", "guessed")).await.is_err());
+        assert!(twin.calls().iter().all(|call| call.starts_with("test")), "nothing has changed there");
+    }
+
+    #[tokio::test]
+    async fn a_system_that_came_back_from_a_backup_knows_an_earlier_value() {
+        let (_twin, outside) = administered(&["app", "app_next"]);
+        let shown = async |account: &Account, value: &Credential, is_drawn| {
+            is_shown_by((value, is_drawn), &*outside, account).await.unwrap()
+        };
+        let one = account("app", "");
+        assert!(shown(&one, &value("app", "of app"), false).await);
+        assert!(!shown(&one, &value("app", "guessed"), true).await);
+        let two = account("app_next", "app");
+        assert!(shown(&two, &value("app_next", "of app_next"), true).await, "it had its turn when the backup was made");
+        assert!(!shown(&two, &value("app_next", "of app_next"), false).await, "anybody can write a value");
+        assert!(!shown(&two, &value("admin", "of the admin"), true).await, "he is none of both");
+        assert!(!shown(&two, &value("app", "of app"), true).await, "the next one may be somebody else");
+        outside.shut_out("app_next").await.unwrap();
+        assert!(shown(&two, &value("app", "of app"), true).await);
+    }
+
+    #[tokio::test]
+    async fn no_password_changes_where_nobody_could_say_whether_it_logs_in() {
+        let (twin, outside) = administered(&["app"]);
+        for password in ["of app", "another", ""] {
+            assert_eq!(check_judged(&*outside, &account("app", ""), &value("app", password)).await, Ok(()), "{password}");
+        }
+        let why = "add a line for this user and this node to its pg_hba.conf";
+        twin.trouble([Trouble::Refused(why.to_owned())]);
+        assert_eq!(check_judged(&*outside, &account("app", ""), &value("app", "of app")).await, Err(why.to_owned()));
+        twin.stop();
+        assert!(check_judged(&*outside, &account("app", ""), &value("app", "of app")).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn nobody_takes_turns_with_a_user_whose_name_is_like_his() {
+        let (_twin, outside) = administered(&["app", "app_next"]);
+        let (two, current) = (account("app_next", "app"), value("app", "of app"));
+        assert!(check(&*outside, &schedule("", ""), &two, &current).await.is_err());
+        assert_eq!(check(&*outside, &schedule("app", ""), &two, &current).await, Ok(()), "the schedule says so");
+        outside.shut_out("app_next").await.unwrap();
+        assert_eq!(check(&*outside, &schedule("", ""), &two, &current).await, Ok(()), "it has had its turn");
+    }
+
+    #[test]
+    fn whom_holdfast_logs_in_as_is_changed_and_ended_by_no_other_secret() {
+        let is_refused = |user, other| check_spared(&account(user, other), &value("admin", "x")).is_err();
+        assert!(is_refused("admin", "") && is_refused("admin_next", "admin") && is_refused("admin", "admin_next"));
+        assert!(!is_refused("app", "") && !is_refused("app_next", "app"));
+        assert_eq!(check_spared(&account("app", ""), &value("", "x")), Ok(()), "a connection may name no user");
+    }
+
+    #[test]
+    fn a_value_of_somebody_else_is_not_brought_back_to_the_outside_system() {
+        let two = account("app_next", "app");
+        let named = |user: &str| user_of(&two, &value(user, "x"));
+        assert_eq!([named("app"), named("app_next"), named("admin")], [Some("app".into()), Some("app_next".into()), None]);
+        assert_eq!(user_of(&account("app", ""), &value("admin", "x")), Some("app".into()), "one user is the same");
+    }
+}

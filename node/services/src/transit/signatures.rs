@@ -1,0 +1,211 @@
+//! Signing and verifying.
+
+use super::curves::Curve;
+use super::hashes;
+use super::key::{Opened, damaged};
+use aws_lc_rs::digest::{self, Digest};
+use aws_lc_rs::signature::{
+    self, ED25519, EcdsaKeyPair, Ed25519KeyPair, KeyPair, RsaKeyPair, RsaPssSaltLength, RsaSignatureEncoding, UnparsedPublicKey,
+    VerificationAlgorithm,
+};
+use node_domain::areas::transit::KeyKind;
+
+/// How a signature is made. The words are those of Vault; no word is the default.
+pub struct Manner {
+    hash: String,
+    /// What comes in is a hash already.
+    is_hashed: bool,
+    /// The padding of RSA signatures, or why there is none for the algorithm that was asked for. Other kinds of keys ignore it.
+    padding: Result<Padding, String>,
+    pub(crate) is_jws: bool,
+}
+
+/// The padding of RSA.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Padding {
+    /// PSS with the longest salt that fits; to verify, any salt that this makes.
+    Pss,
+    /// PSS with a salt as long as the hash.
+    PssLikeHash,
+    /// PSS with a salt of so many bytes.
+    PssOf(usize),
+    Pkcs1,
+}
+
+impl Manner {
+    /// # Errors
+    /// When a word is unknown.
+    pub fn parse(hash: &str, is_hashed: bool, algorithm: &str, marshaling: &str, salt: &str) -> Result<Manner, String> {
+        let hash = if hash.is_empty() { "sha2-256" } else { hash };
+        if hash != "none" && hashes::algorithm(hash).is_none() {
+            return Err(format!("invalid hash algorithm {hash:?}"));
+        }
+        let is_jws = match marshaling {
+            "" | "asn1" => false,
+            "jws" => true,
+            other => return Err(format!("invalid marshaling type {other:?}")),
+        };
+        let salt = match salt.to_ascii_lowercase().as_str() {
+            "" | "auto" | "0" => Padding::Pss,
+            "hash" | "-1" => Padding::PssLikeHash,
+            other => match other.parse::<i64>() {
+                // Whether it fits is for an RSA key to say: others have no salt.
+                Ok(length) => Padding::PssOf(usize::try_from(length).map_err(|_| format!("salt length is invalid: {length}"))?),
+                Err(_) => return Err(format!("salt length neither 'auto', 'hash', nor an int: {other}")),
+            },
+        };
+        let padding = match algorithm {
+            "" | "pss" => Ok(salt),
+            "pkcs1v15" => Ok(Padding::Pkcs1),
+            other => Err(format!("unsupported rsa signature algorithm {other}")),
+        };
+        if hash == "none" && !(is_hashed && padding == Ok(Padding::Pkcs1)) {
+            return Err("hash_algorithm=none requires both prehashed=true and signature_algorithm=pkcs1v15".to_owned());
+        }
+        Ok(Manner { hash: hash.to_owned(), is_hashed, padding, is_jws })
+    }
+
+    /// The hash that is signed.
+    fn digest(&self, input: &[u8]) -> Result<Vec<u8>, String> {
+        if self.is_hashed {
+            return Ok(input.to_vec());
+        }
+        hashes::digest(&self.hash, input).ok_or_else(|| "unsupported hash algorithm".to_owned())
+    }
+
+    /// The padding with a salt that this kind of key can have: the library has the longest one, and that like the hash.
+    fn padding_of(&self, kind: KeyKind, digest: &Digest) -> Result<Padding, String> {
+        let padding = self.padding.clone()?;
+        let Padding::PssOf(asked) = padding else { return Ok(padding) };
+        let modulus_bytes = match kind {
+            KeyKind::Rsa2048 => 256,
+            KeyKind::Rsa3072 => 384,
+            _ => 512,
+        };
+        let hash_bytes = digest.as_ref().len();
+        match asked {
+            asked if asked == hash_bytes => Ok(Padding::PssLikeHash),
+            asked if asked == modulus_bytes - hash_bytes - 2 => Ok(Padding::Pss),
+            _ => Err(format!("requested salt length {asked} is invalid: use auto or hash")),
+        }
+    }
+
+    fn digest_for_rsa(&self, input: &[u8]) -> Result<Digest, String> {
+        let algorithm = hashes::algorithm(&self.hash).ok_or("unsupported hash algorithm")?;
+        let digest = Digest::import_less_safe(&self.digest(input)?, algorithm);
+        digest.map_err(|_| "crypto/rsa: input must be hashed message".to_owned())
+    }
+}
+
+/// The signature, and the public half of the key that was derived for this context, where one was.
+///
+/// # Errors
+/// Why it cannot be signed, for whoever asked.
+pub fn sign(key: &Opened, manner: &Manner, context: &[u8], input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), String> {
+    let unsigned = "the signature could not be made";
+    if key.terms.kind == KeyKind::Ed25519 {
+        let pair = Ed25519KeyPair::from_seed_unchecked(&key.seed(context)?).map_err(damaged)?;
+        let public = if key.terms.derived { pair.public_key().as_ref().to_vec() } else { Vec::new() };
+        return Ok((pair.try_sign(input).map_err(|_| unsigned.to_owned())?.as_ref().to_vec(), public));
+    }
+    if let Some(curve) = Curve::of(key.terms.kind, manner.is_jws) {
+        let pair = EcdsaKeyPair::from_pkcs8(curve.signing, key.private()?).map_err(damaged)?;
+        let digest = curve.fit(&manner.digest(input)?).ok_or(unsigned)?;
+        return Ok((pair.sign_digest(&digest).map_err(|_| unsigned.to_owned())?.as_ref().to_vec(), Vec::new()));
+    }
+    if !key.terms.kind.is_rsa() {
+        return Err(format!("message signing not supported for key type {}", key.terms.kind.word()));
+    }
+    let digest = manner.digest_for_rsa(input)?;
+    let encoding = rsa_encoding(&digest, manner.padding_of(key.terms.kind, &digest)?).ok_or("unsupported hash algorithm")?;
+    let pair = RsaKeyPair::from_pkcs8(key.private()?).map_err(damaged)?;
+    let mut signature = vec![0; pair.public_modulus_len()];
+    pair.sign_digest(encoding, &digest, &mut signature).map_err(|_| unsigned.to_owned())?;
+    Ok((signature, Vec::new()))
+}
+
+/// Whether the key has signed this.
+///
+/// # Errors
+/// Why that cannot be said, for whoever asked.
+pub fn verify(key: &Opened, manner: &Manner, context: &[u8], input: &[u8], signature: &[u8]) -> Result<bool, String> {
+    if key.terms.kind == KeyKind::Ed25519 {
+        let public = match key.terms.derived {
+            true => {
+                let pair = Ed25519KeyPair::from_seed_unchecked(&key.seed(context)?).map_err(damaged)?;
+                pair.public_key().as_ref().to_vec()
+            }
+            false => key.version.public.to_vec(),
+        };
+        return Ok(UnparsedPublicKey::new(&ED25519, public).verify(input, signature).is_ok());
+    }
+    if let Some(curve) = Curve::of(key.terms.kind, manner.is_jws) {
+        let digest = curve.fit(&manner.digest(input)?).ok_or("the hash could not be made")?;
+        return Ok(UnparsedPublicKey::new(curve.verification, &key.version.public).verify_digest(&digest, signature).is_ok());
+    }
+    if !key.terms.kind.is_rsa() {
+        return Err(format!("message verification not supported for key type {}", key.terms.kind.word()));
+    }
+    let digest = manner.digest_for_rsa(input)?;
+    let algorithms = rsa_verification(&digest, manner.padding_of(key.terms.kind, &digest)?);
+    if algorithms.is_empty() {
+        return Err("unsupported hash algorithm".to_owned());
+    }
+    let fits = |algorithm: &&'static dyn VerificationAlgorithm| {
+        UnparsedPublicKey::new(*algorithm, &key.version.public).verify_digest(&digest, signature).is_ok()
+    };
+    Ok(algorithms.iter().any(fits))
+}
+
+fn rsa_encoding(digest: &Digest, padding: Padding) -> Option<&'static RsaSignatureEncoding> {
+    const LONGEST: RsaPssSaltLength = RsaPssSaltLength::Max;
+    let is = |algorithm: &'static digest::Algorithm| digest.algorithm() == algorithm;
+    Some(match padding {
+        Padding::Pss if is(&digest::SHA256) => &const { signature::RSA_PSS_SHA256.with_pss_salt_length(LONGEST) },
+        Padding::Pss if is(&digest::SHA384) => &const { signature::RSA_PSS_SHA384.with_pss_salt_length(LONGEST) },
+        Padding::Pss if is(&digest::SHA512) => &const { signature::RSA_PSS_SHA512.with_pss_salt_length(LONGEST) },
+        Padding::PssLikeHash if is(&digest::SHA256) => &signature::RSA_PSS_SHA256,
+        Padding::PssLikeHash if is(&digest::SHA384) => &signature::RSA_PSS_SHA384,
+        Padding::PssLikeHash if is(&digest::SHA512) => &signature::RSA_PSS_SHA512,
+        Padding::Pkcs1 if is(&digest::SHA256) => &signature::RSA_PKCS1_SHA256,
+        Padding::Pkcs1 if is(&digest::SHA384) => &signature::RSA_PKCS1_SHA384,
+        Padding::Pkcs1 if is(&digest::SHA512) => &signature::RSA_PKCS1_SHA512,
+        _ => return None,
+    })
+}
+
+/// All that fit: whoever does not say how long the salt is takes either length.
+fn rsa_verification(digest: &Digest, padding: Padding) -> Vec<&'static dyn VerificationAlgorithm> {
+    const LONGEST: RsaPssSaltLength = RsaPssSaltLength::Max;
+    let is = |algorithm: &'static digest::Algorithm| digest.algorithm() == algorithm;
+    let (longest, like_hash, pkcs1): (
+        &'static dyn VerificationAlgorithm,
+        &'static dyn VerificationAlgorithm,
+        &'static dyn VerificationAlgorithm,
+    ) = if is(&digest::SHA256) {
+        (
+            &const { signature::RSA_PSS_2048_8192_SHA256.with_pss_salt_length(LONGEST) },
+            &signature::RSA_PSS_2048_8192_SHA256,
+            &signature::RSA_PKCS1_2048_8192_SHA256,
+        )
+    } else if is(&digest::SHA384) {
+        (
+            &const { signature::RSA_PSS_2048_8192_SHA384.with_pss_salt_length(LONGEST) },
+            &signature::RSA_PSS_2048_8192_SHA384,
+            &signature::RSA_PKCS1_2048_8192_SHA384,
+        )
+    } else if is(&digest::SHA512) {
+        (
+            &const { signature::RSA_PSS_2048_8192_SHA512.with_pss_salt_length(LONGEST) },
+            &signature::RSA_PSS_2048_8192_SHA512,
+            &signature::RSA_PKCS1_2048_8192_SHA512,
+        )
+    } else {
+        return Vec::new();
+    };
+    match padding {
+        Padding::Pss => vec![longest, like_hash],
+        Padding::PssLikeHash | Padding::PssOf(_) => vec![like_hash],
+        Padding::Pkcs1 => vec![pkcs1],
+    }
+}

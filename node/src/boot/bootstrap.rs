@@ -1,0 +1,63 @@
+//! Founding a cluster, at the node that carries what it starts from.
+
+use node_core::bootstrap::Bootstrap;
+use node_core::config::Config;
+use node_core::data_dir::Local;
+use node_core::platform::{Ambient, BootError, failed};
+use node_domain::Command;
+use node_services::request::ServiceContext;
+use raft::Replica;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+/// How long one try to found the cluster may take.
+const FOUNDING: Duration = Duration::from_secs(5);
+
+/// Where the kit left a bootstrap, founds the cluster: tells the members who they are, and has the first record made.
+pub(super) fn found_if_new(
+    config: &Config,
+    ambient: &Ambient,
+    local: &Local,
+    replica: &Replica,
+    door: &Arc<ServiceContext>,
+    tasks: &mut JoinSet<Result<(), String>>,
+    stop: &CancellationToken,
+) -> Result<(), BootError> {
+    let data = config.node.data.clone();
+    let bootstrap =
+        Bootstrap::read(&data, &local.owner.cluster, &local.identity_key).map_err(failed("read the bootstrap file"))?;
+    let Some(bootstrap) = bootstrap else { return Ok(()) };
+    let (replica, door, disk, stop) = (replica.clone(), door.clone(), ambient.disk.clone(), stop.clone());
+    let level = ambient.build.level;
+    tasks.spawn(async move {
+        tokio::select! {
+            () = stop.cancelled() => Ok(()),
+            founded = found(&replica, &door, bootstrap, level) => {
+                founded?;
+                Bootstrap::use_up(&*disk, &data).map_err(|error| format!("cannot remove the used bootstrap file: {error}"))
+            }
+        }
+    });
+    Ok(())
+}
+
+async fn found(replica: &Replica, door: &ServiceContext, bootstrap: Bootstrap, level: u32) -> Result<(), String> {
+    match replica.initialize(bootstrap.members).await {
+        // A node that stopped halfway goes on from here.
+        Ok(()) | Err(raft::MembershipError::AlreadyFounded) => {}
+        Err(error) => return Err(format!("cannot initialize the cluster: {error}")),
+    }
+    loop {
+        let command = Command::FoundAtLevel { founding: Box::new(bootstrap.founding.clone()), level };
+        match door.submit_own("kit", command, FOUNDING).await {
+            // A refusal says that it was founded before: by this node, before it stopped halfway.
+            Ok((decided, _)) => {
+                tracing::info!(index = decided.index, founded = decided.answer.is_ok(), "the cluster is initialized");
+                return Ok(());
+            }
+            Err(lost) => tracing::info!(%lost, "waiting for a quorum to initialize the cluster"),
+        }
+    }
+}

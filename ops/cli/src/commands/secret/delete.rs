@@ -1,0 +1,220 @@
+//! `holdfast secret delete`, `undelete` and `destroy`.
+
+use clap::Args;
+use proto_client::{
+    ClientError,
+    v1::{self, proposed_item::Change},
+};
+use serde_json::json;
+
+use super::bulk_delete::{self, Manner};
+use crate::{
+    commands::{
+        change::{Proposal, item},
+        confirm, located,
+    },
+    exit::{Cause, Doing, Failure},
+    numbers,
+    settings::Session,
+};
+
+/// Which versions of one secret.
+#[derive(Args)]
+struct Versions {
+    /// The versions, separated by commas (default: the newest).
+    #[arg(long, value_name = "VERSIONS", value_delimiter = ',', conflicts_with = "all", value_parser = numbers::version)]
+    versions: Vec<u64>,
+    /// Every version.
+    #[arg(long)]
+    all: bool,
+}
+
+impl Versions {
+    fn request(&self, environment: &str, path: &str) -> v1::VersionsRequest {
+        let (environment, path) = (environment.to_owned(), path.to_owned());
+        v1::VersionsRequest { environment, path, versions: self.versions.clone(), all: self.all }
+    }
+
+    fn proposed(&self) -> v1::ProposedVersions {
+        v1::ProposedVersions { versions: self.versions.clone(), all: self.all }
+    }
+
+    fn is_named(&self) -> bool {
+        self.all || !self.versions.is_empty()
+    }
+
+    fn words(&self, path: &str) -> String {
+        match self.versions.as_slice() {
+            _ if self.all => format!("all versions of {path}"),
+            [] => format!("the newest version of {path}"),
+            versions => format!("{} of {path}", list(versions)),
+        }
+    }
+
+    fn report(
+        &self,
+        session: &Session,
+        (verb, done): (&str, &str),
+        path: &str,
+        answer: Result<v1::VersionsResponse, ClientError>,
+    ) -> Result<(), Failure> {
+        let answer = answer.doing(|| format!("{verb} {}", self.words(path)))?;
+        answer.warning.iter().chain(&answer.copies).for_each(|warning| session.out.warn(warning));
+        let mut document = json!({ "path": path, "versions": answer.versions, "index": answer.index });
+        if !answer.copies.is_empty() {
+            document["copies"] = json!(answer.copies);
+        }
+        let versions = list(&answer.versions);
+        session.out.done(&document, &format!("{done} {versions} of {path} (record {})", answer.index))
+    }
+}
+
+fn list(versions: &[u64]) -> String {
+    versions.iter().map(|version| format!("v{version}")).collect::<Vec<_>>().join(", ")
+}
+
+/// Secrets that are changed together.
+#[derive(Args)]
+pub(super) struct Chosen {
+    /// Paths of the secrets; several are changed together.
+    #[arg(required = true, value_name = "PATH")]
+    pub(super) paths: Vec<String>,
+    /// Include everything below these folders.
+    #[arg(short, long, short_alias = 'R', conflicts_with_all = ["versions", "all"])]
+    pub(super) recursive: bool,
+}
+
+impl Chosen {
+    /// The one path that is meant, unless several secrets are.
+    fn one(&self, versions: &Versions) -> Result<Option<&str>, Failure> {
+        match self.paths.as_slice() {
+            [path] if !self.recursive && path.ends_with('/') => {
+                let next = format!("add -r to include everything below it: `holdfast ls -r {path}` shows those secrets");
+                Err(Failure::usage(format!("{path} is a folder"), "without -r the path must name a single secret", next))
+            }
+            [path] if !self.recursive => Ok(Some(path)),
+            _ if versions.is_named() => {
+                let why = "--versions and --all apply to a single secret";
+                Err(Failure::usage("cannot choose versions of several secrets", why, "name one path"))
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+/// Hides versions.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast rm db/password
+  holdfast rm db/password api/key --yes
+  holdfast rm -r app/ --dry-run
+  holdfast rm -rf app/
+  holdfast secret delete db/password --versions v2,v3
+
+Several secrets are listed first and deleted atomically, up to 128 at once. `holdfast secret undelete` restores them.")]
+pub(crate) struct Delete {
+    #[command(flatten)]
+    chosen: Chosen,
+    #[command(flatten)]
+    versions: Versions,
+    /// Only show what would be deleted.
+    #[arg(long, conflicts_with_all = ["versions", "all"])]
+    dry_run: bool,
+    /// Skip the confirmation, as with --yes.
+    #[arg(short, long, hide = true)]
+    force: bool,
+    #[command(flatten)]
+    proposal: Proposal,
+}
+
+impl Delete {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let Some(path) = self.chosen.one(&self.versions)?.filter(|_| !self.dry_run) else {
+            let manner = match (self.dry_run, self.force || session.yes) {
+                (true, _) => Manner::OnlyShown,
+                (false, true) => Manner::AtOnce,
+                (false, false) => Manner::Asked,
+            };
+            return bulk_delete::delete(session, &client, &self.chosen, manner, &self.proposal).await;
+        };
+        let (environment, path) = located(session, &client, path).await?;
+        if self.proposal.propose {
+            let item = item(&path, None, Change::Delete(self.versions.proposed()));
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
+        let answer = client.secrets().delete(self.versions.request(&environment, &path)).await;
+        let deleted = self.versions.report(session, ("delete", "deleted"), &path, answer);
+        let next = "run `holdfast ls` to see what exists; to delete a folder, add -r";
+        deleted.map_err(|failure| failure.next_for(&Cause::Missing("secret".into()), next))
+    }
+}
+
+/// Brings versions back.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast secret undelete db/password --all
+  holdfast secret undelete -r app/")]
+pub(crate) struct Undelete {
+    #[command(flatten)]
+    chosen: Chosen,
+    #[command(flatten)]
+    versions: Versions,
+    #[command(flatten)]
+    proposal: Proposal,
+}
+
+impl Undelete {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let Some(path) = self.chosen.one(&self.versions)? else {
+            return bulk_delete::undelete(session, &client, &self.chosen, &self.proposal).await;
+        };
+        let (environment, path) = located(session, &client, path).await?;
+        if self.proposal.propose {
+            let item = item(&path, None, Change::Undelete(self.versions.proposed()));
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
+        let answer = client.secrets().undelete(self.versions.request(&environment, &path)).await;
+        self.versions.report(session, ("undelete", "undeleted"), &path, answer)
+    }
+}
+
+/// Removes versions for good.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast secret destroy db/password --versions 1
+  holdfast secret destroy db/password --all --yes")]
+pub(crate) struct Destroy {
+    /// Path of the secret.
+    path: String,
+    /// All versions of everything in this folder.
+    #[arg(short, long, short_alias = 'R', conflicts_with = "versions")]
+    recursive: bool,
+    #[command(flatten)]
+    versions: Versions,
+    #[command(flatten)]
+    proposal: Proposal,
+}
+
+impl Destroy {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        if self.recursive {
+            return super::destroy::recursive(session, &client, &self.path, &self.proposal).await;
+        }
+        let (environment, path) = located(session, &client, &self.path).await?;
+        if path.ends_with('/') {
+            let why = "without -r the path must name a single secret";
+            return Err(Failure::usage(format!("{path} is a folder"), why, "add -r to destroy everything below it"));
+        }
+        if self.proposal.propose {
+            let item = item(&path, None, Change::Destroy(self.versions.proposed()));
+            return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
+        }
+        let request = self.versions.request(&environment, &path);
+        confirm(session, &format!("Permanently destroy {} in {environment}?", self.versions.words(&path)))?;
+        let answer = client.secrets().destroy(request).await;
+        self.versions.report(session, ("destroy", "destroyed"), &path, answer)
+    }
+}

@@ -1,0 +1,407 @@
+//! `holdfast secret get`.
+
+use std::io::{self, Write};
+
+use clap::Args;
+use proto_client::{Client, v1};
+use serde_json::json;
+use zeroize::Zeroizing;
+
+use super::{variable, version_document};
+use crate::{
+    advice::environments,
+    commands::located,
+    documents::{
+        env_lines,
+        node::{Kind, Node},
+    },
+    exit::{self, Doing, Exit, Failure},
+    numbers::{self, with_version},
+    output::{Format, mask::MASK, table, time},
+    settings::Session,
+    transfer::several,
+    value::{Plain, field_text},
+    variables::Variables,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast get db/password                   masked on a terminal
+  holdfast get production:db/password --reveal
+  holdfast get db/password > password.txt    the exact bytes
+  holdfast get db/login --field password
+  holdfast get db/password --version v3 -o json
+  holdfast get db/password api/key -o env    several need names in a pipe: env or json
+  holdfast get db/password --wrap-ttl 5m     prints a single-use token for `holdfast unwrap`
+
+`holdfast run` starts a program with its secrets as variables, and no file holds them.";
+
+/// Reads secrets. Every read is in the journal before it is answered.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Get {
+    /// Paths of the secrets; several are read in one request.
+    #[arg(required_unless_present = "path", value_name = "PATH")]
+    paths: Vec<String>,
+    /// The path, as an option.
+    #[arg(long = "name", value_name = "PATH", conflicts_with = "paths")]
+    path: Option<String>,
+    /// Read this version instead of the newest.
+    #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
+    version: Option<u64>,
+    /// Print only this field of a structured value.
+    #[arg(long, value_name = "NAME")]
+    field: Option<String>,
+    /// Show values on the terminal.
+    #[arg(long)]
+    reveal: bool,
+    /// Print a single-use wrapping token with this TTL instead.
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with_all = ["reveal", "field"])]
+    wrap_ttl: Option<u64>,
+}
+
+/// A secret as it was read.
+struct Found {
+    path: String,
+    environment: String,
+    plain: Plain,
+    version: v1::Version,
+    index: u64,
+    source: Option<v1::StoreSource>,
+}
+
+impl Found {
+    fn new(environment: &str, path: &str, answer: v1::GetResponse) -> Found {
+        Found {
+            path: path.to_owned(),
+            environment: environment.to_owned(),
+            plain: Plain::from(answer.value),
+            version: answer.version.unwrap_or_default(),
+            index: answer.index,
+            source: answer.source,
+        }
+    }
+
+    fn document(&self) -> Node {
+        let mut facts = json!({
+            "environment": self.environment,
+            "path": self.path,
+            "version": version_document(&self.version),
+            "index": self.index,
+        });
+        if let Some(source) = &self.source {
+            facts["source"] =
+                json!({ "store": source.store, "confirmed_at": time::utc(source.confirmed_at_ms), "stale": source.stale });
+        }
+        Node::from(&facts).with("value", self.plain.node())
+    }
+
+    fn warn_if_stale(&self, session: &Session) {
+        if let Some(source) = self.source.as_ref().filter(|source| source.stale) {
+            let confirmed = time::relative(source.confirmed_at_ms);
+            session.out.warn(&format!("{} may be stale: store {} last confirmed it {confirmed}", self.path, source.store));
+        }
+    }
+}
+
+impl Get {
+    pub(crate) async fn run(mut self, session: &Session) -> Result<(), Failure> {
+        self.paths.extend(self.path.take());
+        let client = session.client().await?;
+        match self.paths.as_slice() {
+            [path] => {
+                let (environment, path) = located(session, &client, path).await?;
+                self.one(session, &client, &environment, &path).await
+            }
+            _ => self.many(session, &client).await,
+        }
+    }
+
+    async fn one(&self, session: &Session, client: &Client, environment: &str, path: &str) -> Result<(), Failure> {
+        if let Some(ttl_ms) = self.wrap_ttl {
+            let (environment, path, version) = (environment.to_owned(), path.to_owned(), self.version.unwrap_or(0));
+            let request = v1::WrapSecretRequest { environment, path: path.clone(), version, ttl_ms };
+            let wrapped = client.wrapping().wrap_secret(request).await.doing(|| format!("wrap {path}"))?;
+            return crate::commands::unwrap::hand_over(session, wrapped);
+        }
+        if path.ends_with('/') {
+            let next = format!("`holdfast ls {path}` shows what is in it, `holdfast export --prefix {path}` gives all values");
+            return Err(Failure::usage(format!("{path} is a folder"), "a folder cannot be read as one secret", next));
+        }
+        let found = self.found(client, environment, path).await?;
+        found.warn_if_stale(session);
+        if let Some(field) = &self.field {
+            return print_field(session, &found, field);
+        }
+        match session.out.format_of_value() {
+            Format::Raw => session.out.raw(&found.plain.raw()),
+            Format::Env => print_env(session, &found),
+            Format::Table | Format::Json | Format::Yaml => {
+                session.out.show_values(found.document(), |out| facts(out, &found, self.reveal))
+            }
+        }
+    }
+
+    async fn found(&self, client: &Client, environment: &str, path: &str) -> Result<Found, Failure> {
+        let request =
+            v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), version: self.version.unwrap_or(0) };
+        let answer = client.secrets().get(request).await.doing(|| format!("read {path} in {environment}"));
+        match (answer, with_version(path).filter(|_| self.version.is_none())) {
+            // The journal names a version so; a path may end so, too, and comes first.
+            (Err(failure), Some((path, version))) if failure.exit == Exit::NotFound => {
+                let request = v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), version };
+                let answer =
+                    client.secrets().get(request).await.doing(|| format!("read v{version} of {path} in {environment}"))?;
+                Ok(Found::new(environment, path, answer))
+            }
+            (answer, _) => Ok(Found::new(environment, path, answer?)),
+        }
+    }
+
+    async fn many(&self, session: &Session, client: &Client) -> Result<(), Failure> {
+        if self.wrap_ttl.is_some() {
+            return Err(Failure::usage("cannot wrap several secrets", "--wrap-ttl is for one path", "wrap them one by one"));
+        }
+        if self.field.is_some() {
+            return Err(Failure::usage("cannot print one field of several secrets", "--field is for one path", "use -o json"));
+        }
+        let format = session.out.format_of_value();
+        if format == Format::Raw && !(self.reveal && session.out.is_open()) {
+            let why = "their values could not be told apart without names";
+            let next = "use -o env or -o json, or name one path";
+            return Err(Failure::usage("cannot print several secrets as bytes", why, next));
+        }
+        let (environment, paths) = one_place(session, client, &self.paths).await?;
+        let results = read(client, &environment, &paths, self.version.unwrap_or(0)).await?;
+        // The items of a batch carry no cause. Documents for programs keep the error of each.
+        if matches!(format, Format::Table | Format::Raw)
+            && results.iter().all(Result::is_err)
+            && let Some(next) = environments::advice_if_missing(session, &environment).await
+        {
+            return results.into_iter().try_for_each(|result| result.map(drop)).map_err(|failure| failure.next(next));
+        }
+        results.iter().flatten().for_each(|found| found.warn_if_stale(session));
+        let results: Vec<_> = paths.iter().zip(results).collect();
+        if format == Format::Env {
+            print_many_env(session, &results)?;
+        } else {
+            session.out.show_values(many_document(&results), |out| many_rows(out, &results, self.reveal))?;
+        }
+        let failed: Vec<_> = results.into_iter().filter_map(|(_, result)| result.err()).collect();
+        let done = paths.len() - failed.len();
+        partial("read", done, paths.len(), failed)
+    }
+}
+
+/// Several paths in one environment: one call reads them.
+async fn one_place(session: &Session, client: &Client, named: &[String]) -> Result<(String, Vec<String>), Failure> {
+    let (mut environment, mut paths) = (None, Vec::with_capacity(named.len()));
+    for text in named {
+        let (place, path) = located(session, client, text).await?;
+        if environment.get_or_insert_with(|| place.clone()) != &place {
+            return Err(Failure::usage(
+                "cannot read them together",
+                "they are in several environments",
+                "read one environment at a time",
+            ));
+        }
+        paths.push(path);
+    }
+    Ok((environment.unwrap_or_default(), paths))
+}
+
+/// Reads all paths in few calls; each is answered, or refused, by itself.
+async fn read(
+    client: &Client,
+    environment: &str,
+    paths: &[String],
+    version: u64,
+) -> Result<Vec<Result<Found, Failure>>, Failure> {
+    let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version }).collect();
+    let answer = client.secrets().read_all(environment, &items, |_| ()).await.doing(|| "read the secrets".to_owned())?;
+    let results = paths.iter().zip(answer.results).map(|(path, result)| match result {
+        Ok(found) => Ok(Found::new(environment, path, found)),
+        Err(refusal) => Err(exit::refused(&format!("read {path}"), refusal.code, &refusal.message)),
+    });
+    Ok(results.collect())
+}
+
+type Outcome<'a> = (&'a String, Result<Found, Failure>);
+
+/// All done, or a failure that says how many were not and why the first was not.
+pub(crate) fn partial(verb: &str, done: usize, asked: usize, failed: Vec<Failure>) -> Result<(), Failure> {
+    let Some(first) = failed.into_iter().next() else { return Ok(()) };
+    if done == 0 {
+        return Err(first);
+    }
+    let what = format!("not all secrets were {verb}: {done} of {asked} were");
+    Err(Failure::new(Exit::Partial, what, format!("{first:#}")).caused_by(first.cause().clone()))
+}
+
+fn many_document(results: &[Outcome<'_>]) -> Node {
+    let one = |(path, result): &Outcome<'_>| match result {
+        Ok(found) => found.document(),
+        Err(failure) => Node::from(&json!({ "path": path, "error": failure.why(), "exit": failure.exit as u8 })),
+    };
+    let secrets = Kind::List(results.iter().map(one).collect());
+    [("secrets".to_owned(), secrets.into())].into_iter().collect()
+}
+
+fn many_rows(out: &mut dyn Write, results: &[Outcome<'_>], reveal: bool) -> io::Result<()> {
+    let row = |(path, result): &Outcome<'_>| match result {
+        Ok(found) => {
+            let value = if reveal { found.plain.readable() } else { MASK.to_owned() };
+            [(*path).clone(), format!("v{}", found.version.version), value]
+        }
+        Err(failure) => [(*path).clone(), String::new(), failure.why().to_owned()],
+    };
+    table::rows(out, &["PATH", "VERSION", "VALUE"], results.iter().map(row))
+}
+
+fn facts(out: &mut dyn Write, found: &Found, reveal: bool) -> io::Result<()> {
+    let shown = |text: String| match (reveal, text.is_empty()) {
+        (false, _) => MASK.to_owned(),
+        (true, true) => "(empty)".to_owned(),
+        (true, false) => text,
+    };
+    let version = &found.version;
+    let mut facts = vec![
+        ("path", found.path.clone()),
+        ("environment", found.environment.clone()),
+        ("version", format!("v{}", version.version)),
+        ("created", format!("{} by {}", time::local(version.created_at_ms), version.created_by)),
+        ("expires", time::local(version.expires_at_ms)),
+    ];
+    let source =
+        |source: &v1::StoreSource| format!("store {}, confirmed {}", source.store, time::relative(source.confirmed_at_ms));
+    facts.extend(found.source.as_ref().map(|known| ("pulled from", source(known))));
+    match &found.plain {
+        Plain::Bytes(_) => facts.push(("value", shown(found.plain.readable()))),
+        Plain::Fields(fields) => facts.extend(fields.iter().map(|(name, json)| (name.as_str(), shown(field_text(json))))),
+    }
+    table::facts(out, facts)
+}
+
+fn print_field(session: &Session, found: &Found, name: &str) -> Result<(), Failure> {
+    let missing = || {
+        let names = found.plain.field_names().join(", ");
+        let why = if names.is_empty() { "the value has no fields".to_owned() } else { format!("its fields are {names}") };
+        Failure::new(Exit::NotFound, format!("{} has no field {name}", found.path), why).next("name one of its fields")
+    };
+    let bytes = found.plain.field(name).ok_or_else(missing)?;
+    match session.out.format_of_value() {
+        Format::Json | Format::Yaml => {
+            let value = String::from_utf8_lossy(&bytes);
+            session.out.show(&json!({ "path": found.path, "field": name, "value": value }), |_| Ok(()))
+        }
+        Format::Env => {
+            let name = if env_lines::is_variable(name) { name.to_owned() } else { variable(name) };
+            env_lines(session, &found.path, &[(name, String::from_utf8_lossy(&bytes).into_owned())])
+        }
+        Format::Table | Format::Raw => {
+            session.out.raw(&bytes)?;
+            if session.out.is_terminal { session.out.text("\n") } else { Ok(()) }
+        }
+    }
+}
+
+/// The fields by their names, or the value by the last name of the path.
+fn print_env(session: &Session, found: &Found) -> Result<(), Failure> {
+    let texts = match &found.plain {
+        Plain::Fields(_) => {
+            let mut variables = Variables::default();
+            let added = variables.add_fields(&found.path, "", &found.plain);
+            added.map_err(|failure| failure.next("use -o json, or --field NAME for one of them"))?;
+            texts(session, variables)?
+        }
+        Plain::Bytes(bytes) => {
+            let text = std::str::from_utf8(bytes).map_err(|_| no_env(&found.path, "the value is not text"))?;
+            vec![(variable(found.path.rsplit('/').next().unwrap_or(&found.path)), text.to_owned())]
+        }
+    };
+    env_lines(session, &found.path, &texts)
+}
+
+fn env_lines(session: &Session, path: &str, texts: &[(String, String)]) -> Result<(), Failure> {
+    let pairs = texts.iter().map(|(name, text)| (name.as_str(), text.as_str()));
+    session.out.text(&env_lines::all_for_shells(pairs).map_err(|why| no_env(path, &why))?)
+}
+
+fn no_env(path: &str, why: &str) -> Failure {
+    Failure::usage(format!("cannot print {path} as env"), why, "use -o raw or -o json")
+}
+
+/// Each secret by the last name of its path, its fields by theirs behind it; two may not share a name.
+fn print_many_env(session: &Session, results: &[Outcome<'_>]) -> Result<(), Failure> {
+    let mut variables = Variables::default();
+    for found in results.iter().filter_map(|(_, result)| result.as_ref().ok()) {
+        variables.add(&found.path, found.path.rsplit('/').next().unwrap_or(&found.path), &found.plain)?;
+    }
+    env_lines(session, "them", &texts(session, variables)?)
+}
+
+/// Names and texts of the variables, without those that programs take orders from. Whoever writes a secret chooses the names of its fields,
+/// and a shell would set all of them.
+fn texts(session: &Session, mut variables: Variables) -> Result<Vec<(String, String)>, Failure> {
+    let spared = variables.spare_the_machine();
+    if !spared.is_empty() {
+        let names = several(&spared);
+        session
+            .out
+            .warn(&format!("{names} are left out, because these variables can change how programs run: -o json shows all"));
+    }
+    let not_text = |name: &str| Failure::usage(format!("cannot print {name} as env"), "the value is not text", "use -o json");
+    let text = |(name, value): (&str, &Zeroizing<Vec<u8>>)| {
+        String::from_utf8(value.to_vec()).map(|text| (name.to_owned(), text)).map_err(|_| not_text(name))
+    };
+    variables.iter().map(text).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::Value;
+
+    fn found(value: &Value) -> Found {
+        let plain = crate::value::plain(value);
+        Found {
+            path: "db/login".into(),
+            environment: "test".into(),
+            plain,
+            version: v1::Version::default(),
+            index: 1,
+            source: None,
+        }
+    }
+
+    fn shown(value: &Value, reveal: bool) -> String {
+        let mut out = Vec::new();
+        facts(&mut out, &found(value), reveal).unwrap();
+        String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn values_are_masked_for_people_unless_they_ask() {
+        for value in [json!("hunter2"), json!({ "password": "hunter2" })] {
+            assert!(!shown(&value, false).contains("hunter2"));
+            assert!(shown(&value, true).contains("hunter2"));
+        }
+        assert_eq!(shown(&json!("a"), false), shown(&json!("a much longer value"), false), "the mask tells no length");
+    }
+
+    #[test]
+    fn a_version_is_named_as_the_journal_names_it() {
+        assert_eq!(with_version("db/password@v2"), Some(("db/password", 2)));
+        for path in ["db/password", "ana@example.com", "db@vault"] {
+            assert_eq!(with_version(path), None);
+        }
+    }
+
+    #[test]
+    fn some_done_and_some_not_is_partial() {
+        let failed = || vec![exit::refused("read a", 5, "nothing at a")];
+        assert_eq!(partial("read", 1, 2, failed()).unwrap_err().exit, Exit::Partial);
+        assert_eq!(partial("read", 0, 1, failed()).unwrap_err().exit, Exit::NotFound);
+        assert!(partial("read", 2, 2, Vec::new()).is_ok());
+    }
+}

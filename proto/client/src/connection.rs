@@ -1,0 +1,262 @@
+//! Connecting to a node, within one limit for everything that it takes. A node that hangs takes connections all the same: the system does it
+//! for it, and only the handshake of TLS shows that nobody is there.
+
+use std::{
+    io,
+    sync::{
+        Arc, LazyLock,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use futures::{FutureExt, future::BoxFuture};
+use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
+use proto::tls::{KIT_CA_HINT, KIT_CA_NAME};
+use proto_text::pem;
+use rustls::{
+    CertificateError, ClientConfig, RootCertStore,
+    crypto::aws_lc_rs,
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, TrustAnchor, pem::PemObject},
+};
+use tokio::{
+    net::TcpStream,
+    time::{Instant, timeout_at},
+};
+use tokio_rustls::{TlsConnector, client::TlsStream};
+use tonic::{
+    Status,
+    transport::{Channel, Endpoint, Uri},
+};
+use tower::{BoxError, Service};
+
+use crate::{
+    dns::Names,
+    link_speed::LinkSpeed,
+    ping_timeout::PingTimeout,
+    proxy::{Proxy, with_fallback},
+};
+
+/// A machine that is there takes a connection in this time. The handshake may take longer: a proxy or a busy node is behind it.
+pub(crate) const REACH_MAX: Duration = Duration::from_secs(2);
+/// Maximum time for the handshake while there are other nodes: after it the next one is asked.
+const SOON: Duration = Duration::from_millis(500);
+/// A firewall may drop direct connections silently. Without a TCP connection after this time, the proxy is tried too (RFC 8305).
+const DIRECT_HEAD_START: Duration = Duration::from_millis(250);
+
+/// The system's trust store. Unreadable entries are left out, as other TLS clients do.
+static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    Arc::new(roots)
+});
+
+pub(crate) fn has_system_roots() -> bool {
+    !SYSTEM_ROOTS.is_empty()
+}
+
+/// How a node is reached over TLS.
+#[derive(Clone)]
+pub(crate) struct Way {
+    tls: TlsConnector,
+    name: ServerName<'static>,
+    limit: Duration,
+    uses_system_roots: bool,
+}
+
+impl Way {
+    /// The node's certificate must lead to one of `ca_pem`, or else to the system's trust store, and be for `name`. The client shows its
+    /// own, where `identity` has one with its key, both as PEM.
+    ///
+    /// # Errors
+    /// What is wrong with a certificate, a key or the name.
+    pub(crate) fn new(
+        ca_pem: Option<&[u8]>,
+        identity: Option<(&[u8], &[u8])>,
+        name: &str,
+        limit: Duration,
+    ) -> Result<Way, String> {
+        let certificates = |pem: &[u8]| {
+            let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+            read.map_err(|error| pem::flaw(&error))
+        };
+        let roots = match ca_pem {
+            None => SYSTEM_ROOTS.clone(),
+            Some(ca_pem) => {
+                let mut roots = RootCertStore::empty();
+                // Bundles of many authorities hold old ones that no library reads.
+                roots.add_parsable_certificates(
+                    certificates(ca_pem).map_err(|flaw| format!("the CA file cannot be read: {flaw}"))?,
+                );
+                if roots.is_empty() {
+                    return Err("the CA file holds no certificate that can be used".to_owned());
+                }
+                Arc::new(roots)
+            }
+        };
+        let hint = roots.roots.iter().all(is_kit_ca).then(|| KIT_CA_HINT.to_vec());
+        let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
+        let config =
+            config.with_safe_default_protocol_versions().map_err(|error| error.to_string())?.with_root_certificates(roots);
+        let mut config = match identity {
+            None => config.with_no_client_auth(),
+            Some((certificate, key)) => {
+                let chain = certificates(certificate).map_err(|flaw| format!("the client certificate cannot be read: {flaw}"))?;
+                let key = PrivateKeyDer::from_pem_slice(key)
+                    .map_err(|error| format!("the client key cannot be read: {}", pem::flaw(&error)))?;
+                config.with_client_auth_cert(chain, key).map_err(|error| match error {
+                    rustls::Error::InconsistentKeys(_) => "the client key does not match the client certificate",
+                    _ => "the client certificate or its key is damaged, or of a kind that is not known",
+                })?
+            }
+        };
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        config.alpn_protocols.extend(hint);
+        let bare = name.trim_start_matches('[').trim_end_matches(']');
+        let name = ServerName::try_from(bare.to_owned()).map_err(|_| format!("{name} is not a valid host name"))?;
+        Ok(Way { tls: TlsConnector::from(Arc::new(config)), name, limit, uses_system_roots: ca_pem.is_none() })
+    }
+
+    fn connector(&self) -> HttpConnector<Names> {
+        let mut http = HttpConnector::new_with_resolver(Names::new(self.limit / 10 * 9));
+        http.enforce_http(false);
+        http.set_nodelay(true);
+        http.set_connect_timeout(Some(self.limit.min(REACH_MAX)));
+        http
+    }
+
+    async fn connect(self, http: HttpConnector<Names>, proxy: Option<Proxy>, to: Uri) -> Result<Connection, BoxError> {
+        let deadline = Instant::now() + self.limit;
+        let is_reached = AtomicBool::new(false);
+        let tcp = dial(http, to.clone()).inspect(|stream| is_reached.store(stream.is_ok(), Ordering::Relaxed));
+        let direct = self.secure(tcp.boxed(), deadline);
+        let Some(proxy) = &proxy else { return direct.await.map_err(|failed| failed.0) };
+        let proxied = self.secure(proxy.tunnel(to).boxed(), deadline);
+        let fallback_delay = tokio::time::sleep(REACH_MAX.min(self.limit / 2));
+        let connected = if proxy.is_preferred {
+            with_fallback(proxied, fallback_delay, direct).await
+        } else {
+            let head_start = async {
+                tokio::time::sleep(DIRECT_HEAD_START).await;
+                if is_reached.load(Ordering::Relaxed) {
+                    fallback_delay.await;
+                }
+            };
+            with_fallback(direct, head_start, proxied).await.map_err(|(direct, proxied)| (proxied, direct))
+        };
+        connected.map_err(|(proxied, direct)| proxy.unreachable(&*proxied.0, &*direct.0))
+    }
+
+    /// Waits for the TCP connection, and makes the TLS handshake on it.
+    async fn secure(&self, tcp: BoxFuture<'_, Result<TcpStream, BoxError>>, deadline: Instant) -> Result<Connection, RouteError> {
+        let began = Instant::now();
+        let stream = timeout_at(deadline, tcp).await.map_err(|_| RouteError(too_late().into()))?.map_err(RouteError)?;
+        // The handshake needs another round trip, which on a slow link may exceed this node's share of the time.
+        let reached = Instant::now();
+        let deadline = deadline.max(reached + ((reached - began) * 2).min(REACH_MAX));
+        let stream = match timeout_at(deadline, self.tls.connect(self.name.clone(), stream)).await {
+            Err(_) => return Err(RouteError(too_late().into())),
+            Ok(Err(error)) if self.uses_system_roots && is_unknown_issuer(&error) => {
+                return Err(RouteError("the server's certificate is not signed by a CA in the system's trust store".into()));
+            }
+            Ok(connected) => connected.map_err(|error| RouteError(error.into()))?,
+        };
+        if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
+            return Err(RouteError("HTTP/2 was not negotiated".into()));
+        }
+        // A handshake that was abandoned continues only with the next call, so a late one measures nothing.
+        let round_trip = if Instant::now() < deadline { reached.elapsed() } else { Duration::ZERO };
+        Ok(Connection { stream, round_trip })
+    }
+}
+
+struct Connection {
+    stream: TlsStream<TcpStream>,
+    /// How long the TLS handshake took.
+    round_trip: Duration,
+}
+
+/// Why one route to a node failed.
+struct RouteError(BoxError);
+
+async fn dial(mut http: HttpConnector<Names>, to: Uri) -> Result<TcpStream, BoxError> {
+    Ok(http.call(to).await?.into_inner())
+}
+
+fn is_kit_ca(root: &TrustAnchor<'_>) -> bool {
+    root.subject.windows(KIT_CA_NAME.len()).any(|part| part == KIT_CA_NAME.as_bytes())
+}
+
+fn is_unknown_issuer(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
+    matches!(cause, Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)))
+}
+
+/// A connection that is made when it is first used, and again when it broke.
+#[derive(Clone)]
+pub(crate) struct Link {
+    pub(crate) channel: Channel,
+    pub(crate) contact: Contact,
+    pub(crate) speed: Arc<LinkSpeed>,
+}
+
+/// Whether a node has taken the connection, which may have broken since. Without TLS nobody knows, and it counts as taken.
+#[derive(Clone, Default)]
+pub(crate) struct Contact(Option<Arc<AtomicBool>>);
+
+impl Link {
+    pub(crate) fn new(endpoint: &Endpoint, way: Option<&Way>, ping_timeout_min: Duration) -> Link {
+        let speed = Arc::new(LinkSpeed::new(ping_timeout_min));
+        let Some(way) = way.cloned() else {
+            // Tokens are sent without TLS only on loopback, which is fast.
+            let channel = endpoint.clone().keep_alive_timeout(ping_timeout_min).connect_lazy();
+            return Link { channel, contact: Contact::default(), speed };
+        };
+        let (http, proxy) = (way.connector(), Proxy::from_environment(endpoint.uri(), way.connector()));
+        let is_made = Arc::<AtomicBool>::default();
+        let contact = Contact(Some(is_made.clone()));
+        let shared_speed = speed.clone();
+        let connect = tower::service_fn(move |to: Uri| {
+            let (connecting, is_made) = (way.clone().connect(http.clone(), proxy.clone(), to), is_made.clone());
+            let speed = shared_speed.clone();
+            async move {
+                is_made.store(false, Ordering::SeqCst);
+                let connected = connecting.await;
+                is_made.store(connected.is_ok(), Ordering::SeqCst);
+                connected.map(|connection| {
+                    speed.reset(connection.round_trip);
+                    TokioIo::new(PingTimeout::new(connection.stream, speed))
+                })
+            }
+        });
+        Link { channel: endpoint.connect_with_connector_lazy(connect), contact, speed }
+    }
+}
+
+impl Contact {
+    pub(crate) fn is_made(&self) -> bool {
+        self.0.as_ref().is_none_or(|is_made| is_made.load(Ordering::SeqCst))
+    }
+
+    /// Completes when the node has not taken the connection after [`SOON`], and never if it has.
+    pub(crate) async fn is_late(&self) {
+        tokio::time::sleep(SOON).await;
+        if self.is_made() {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// What is said of a node that was given up because it was late.
+    pub(crate) fn given_up(&self) -> Status {
+        if self.is_made() {
+            // The connection was made at the last moment: the call may have been sent.
+            return Status::unknown("the node was slow to accept the connection, so another node was used");
+        }
+        Status::from_error(Box::new(tonic::ConnectError(Box::new(too_late()))))
+    }
+}
+
+/// Why a connection was given up. `words.rs` knows this text, and says it in plain words.
+fn too_late() -> io::Error {
+    io::Error::new(io::ErrorKind::TimedOut, "deadline has elapsed")
+}

@@ -1,0 +1,241 @@
+//! Segments that leave the node: copied out, opened elsewhere, and let go of here.
+//!
+//! ```text
+//! segment file as it is | identity.json of its node | number of the segment u64 | length of identity.json u32 | "HFJA"
+//! ```
+//! The identity holds the key that sealed the frames, wrapped by the cluster's identity key: every member can open the copy.
+
+use super::{
+    Journal, JournalError, StoredRecord,
+    index::{BlockAt, Located, Start},
+    repair::Trail,
+    shared::read_block,
+};
+use crate::disk::{self, Disk};
+use crate::identity::{Identity, IdentityError};
+use crate::segment::{
+    SegmentError,
+    frame::{FrameCodec, Stream},
+    recovery::{self, SEGMENT_BYTES_MAX},
+};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use storage_crypto::Key;
+
+const MAGIC: &[u8; 4] = b"HFJA";
+/// The number of the segment, the length of the identity, and the magic.
+const END_BYTES: usize = 16;
+
+/// A segment that was copied out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CopiedSegment {
+    /// Its first record.
+    pub first_seq: u64,
+    /// The record after its last.
+    pub next_seq: u64,
+    /// The link after its last record.
+    pub chain: [u8; 32],
+    /// BLAKE3 of the copy.
+    pub digest: [u8; 32],
+    /// Bytes of the copy.
+    pub bytes: u64,
+}
+
+/// Why a copy is not what was copied out.
+#[derive(Debug, thiserror::Error)]
+pub enum CopyError {
+    /// Another file, or a changed one.
+    #[error("its digest does not match")]
+    Digest,
+    /// The digest is right, and it was no copy already.
+    #[error("it was damaged when it was made: {0}")]
+    Damaged(String),
+    /// The node that made it is not of this cluster.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// The disk refused.
+    #[error("cannot read the copy: {0}")]
+    Io(#[from] std::io::Error),
+}
+
+impl From<SegmentError> for CopyError {
+    fn from(error: SegmentError) -> CopyError {
+        match error {
+            SegmentError::Io { source, .. } => CopyError::Io(source),
+            SegmentError::Corrupt { offset, why, .. } => CopyError::Damaged(format!("{why}, at offset {offset}")),
+            other => CopyError::Damaged(other.to_string()),
+        }
+    }
+}
+
+impl Journal {
+    /// Writes a copy of an older segment to a new file. `identity` is what [`Identity::sealed`] gives for this node.
+    ///
+    /// # Errors
+    /// When the segment is not one of the older ones or is damaged, or the disk refuses.
+    pub fn copy_out(&self, segment: u64, identity: &[u8], to: &Path) -> Result<CopiedSegment, JournalError> {
+        let (copied, copy) = self.copy_to_memory(segment, identity)?;
+        let written = self.0.shared().disk.create_new(to).and_then(|file| file.write_all_at(&copy, 0));
+        written.map_err(SegmentError::io("writing", to))?;
+        Ok(copied)
+    }
+
+    /// As [`copy_out`](Journal::copy_out), but returns the copy. This works on a full disk.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn copy_to_memory(&self, segment: u64, identity: &[u8]) -> Result<(CopiedSegment, Vec<u8>), JournalError> {
+        self.check(segment)?;
+        let spans = self.spans();
+        let at = spans.iter().position(|span| span.segment == segment);
+        let both = at.and_then(|at| Some((&spans[at], spans.get(at + 1)?)));
+        let Some((span, next)) = both else {
+            return Err(JournalError::Failed(format!("segment {segment} is not one of the journal's older ones")));
+        };
+        let disk = &self.0.shared().disk;
+        let read = disk.open(&span.path).and_then(|file| disk::read_all(&*file, SEGMENT_BYTES_MAX));
+        let mut copy = read.map_err(SegmentError::io("reading", &span.path))?;
+        copy.extend_from_slice(identity);
+        copy.extend_from_slice(&segment.to_be_bytes());
+        copy.extend_from_slice(&u32::try_from(identity.len()).expect("an identity is a short file").to_be_bytes());
+        copy.extend_from_slice(MAGIC);
+        let digest = *blake3::hash(&copy).as_bytes();
+        let (first_seq, next_seq, chain) = (span.first_seq, next.first_seq, next.chain_before);
+        Ok((CopiedSegment { first_seq, next_seq, chain, digest, bytes: copy.len() as u64 }, copy))
+    }
+
+    /// Removes the oldest segment, if it ends before record `seq` and is not the one being written; whether it did. Whoever asks for it has
+    /// its records elsewhere. Durable on return.
+    ///
+    /// # Errors
+    /// When the disk refuses. The segment may still be there then.
+    pub fn let_go_before(&self, seq: u64) -> Result<bool, JournalError> {
+        let shared = self.0.shared();
+        let _turn = shared.mending.lock();
+        let (gone, resets) = {
+            let mut state = shared.state.lock();
+            let next = state.index.segments.get(1).map(|next| next.start.next_seq);
+            let Some(next) = next.filter(|next| *next <= seq) else { return Ok(false) };
+            let gone = state.index.segments.remove(0);
+            state.index.forget(gone.id);
+            state.head.first_seq = next;
+            (gone, state.resets)
+        };
+        if let Err(source) = shared.disk.remove(&gone.path) {
+            // It must not stay behind a newer one that goes: a journal with a gap does not open.
+            let mut state = shared.state.lock();
+            if state.resets == resets {
+                state.head.first_seq = gone.start.next_seq;
+                state.index.put_first(gone.clone());
+            }
+            return Err(SegmentError::io("removing", &gone.path)(source).into());
+        }
+        // One at a time: after a power cut the newer ones are there whenever an older one is.
+        Ok(shared.disk.sync_dir(&shared.dir).map(|()| true).map_err(SegmentError::io("removing segments from", &shared.dir))?)
+    }
+}
+
+/// A copy, opened: all of it was read, and its records lead from link to link.
+pub struct OpenCopy {
+    disk: Arc<dyn Disk>,
+    path: PathBuf,
+    codec: FrameCodec,
+    segment: u64,
+    blocks: Vec<BlockAt>,
+    first_seq: u64,
+    chain_before: [u8; 32],
+    chain: [u8; 32],
+}
+
+impl OpenCopy {
+    /// Opens the copy at `path`, which must have this digest.
+    ///
+    /// # Errors
+    /// When it is another file, does not open or is damaged, or the disk refuses.
+    pub fn open(disk: Arc<dyn Disk>, path: &Path, digest: &[u8; 32], identity_key: &Key) -> Result<OpenCopy, CopyError> {
+        OpenCopy::open_any(disk, path, Some(digest), identity_key)
+    }
+
+    /// As [`open`](OpenCopy::open). Without a digest the copy may be truncated, so the caller must compare a chain hash.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn open_any(
+        disk: Arc<dyn Disk>,
+        path: &Path,
+        digest: Option<&[u8; 32]>,
+        identity_key: &Key,
+    ) -> Result<OpenCopy, CopyError> {
+        let file = disk.open(path)?;
+        let bytes = disk::read_all(&*file, SEGMENT_BYTES_MAX)?;
+        if digest.is_some_and(|digest| blake3::hash(&bytes) != *digest) {
+            return Err(CopyError::Digest);
+        }
+        let (identity, segment) = end_of(&bytes).ok_or_else(|| CopyError::Damaged("its trailer is missing".into()))?;
+        let identity = Identity::read(path, identity, identity_key, None)?;
+        drop(bytes);
+        let codec = FrameCodec::new(identity.journal_key(), identity.owner(), Stream::Journal);
+        let opened = recovery::opened(&*disk, &codec, segment, path)?;
+        let opened = opened.ok_or_else(|| CopyError::Damaged("its first frame cannot be read".into()))?;
+        let start = Start::decode(&opened)?;
+        let mut trail = Trail::starting_at(start);
+        recovery::read_as_far_as_it_goes(&*disk, &opened, &mut |at, frame| trail.follow(&codec, at, frame))?;
+        let (blocks, chain) = (trail.blocks.found, trail.chain);
+        Ok(OpenCopy {
+            disk,
+            path: path.to_owned(),
+            codec,
+            segment,
+            blocks,
+            first_seq: start.next_seq,
+            chain_before: start.chain,
+            chain,
+        })
+    }
+
+    /// The link before its first record.
+    #[must_use]
+    pub fn chain_before(&self) -> [u8; 32] {
+        self.chain_before
+    }
+
+    /// Its first record.
+    #[must_use]
+    pub fn first_seq(&self) -> u64 {
+        self.first_seq
+    }
+
+    /// The record after its last.
+    #[must_use]
+    pub fn next_seq(&self) -> u64 {
+        self.blocks.last().map_or(self.first_seq, BlockAt::next_seq)
+    }
+
+    /// The link after its last record.
+    #[must_use]
+    pub fn chain(&self) -> [u8; 32] {
+        self.chain
+    }
+
+    /// All records of the block that holds record `seq`; none where no block does.
+    ///
+    /// # Errors
+    /// When the copy was changed since it was opened.
+    pub fn records_around(&self, seq: u64) -> Result<Vec<StoredRecord>, JournalError> {
+        let at = self.blocks.partition_point(|block| block.next_seq() <= seq);
+        let Some(block) = self.blocks.get(at).filter(|block| block.first_seq <= seq) else { return Ok(Vec::new()) };
+        let located = Located { segment: self.segment, path: self.path.clone(), block: *block };
+        let block = read_block(&*self.disk, &self.codec, &located)?;
+        block.records().map_err(|error| super::corrupt(&self.path, error))
+    }
+}
+
+/// The identity at the end of a copy, and the number of its segment.
+fn end_of(copy: &[u8]) -> Option<(&[u8], u64)> {
+    let (rest, end) = copy.split_at_checked(copy.len().checked_sub(END_BYTES)?)?;
+    let (segment, end) = end.split_first_chunk()?;
+    let (length, magic) = end.split_first_chunk()?;
+    let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
+    let identity = rest.get(rest.len().checked_sub(length)?..)?;
+    (magic == MAGIC).then_some((identity, u64::from_be_bytes(*segment)))
+}
